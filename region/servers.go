@@ -55,7 +55,7 @@ func (n *Node) newAPI(rows *ledger.Ledger, reader *machinequery.Reader, waits *b
 		Coverage: n.readiness.Coverage, Describe: n.status.Status, Contact: n.expiry.ReportContact,
 		Daemons: n.daemons, Instruct: n.handovers.Instruct, AskForList: n.handovers.AskForList,
 		AppHistory: n.recorder.Record, Edges: edges,
-		Roster: edgequery.Roster{Region: n.cfg.Region, Routers: n.cfg.LearnedRouters.Or(nil).Current, Dial: n.dialRouter},
+		Roster: &edgequery.Roster{Region: n.cfg.Region, Routers: n.cfg.LearnedRouters.Or(nil).Current, Dial: n.dialRouter},
 	}
 	service.Watches = &watch.Server{
 		Hub: n.hub, Reader: reader, WaitAfter: service.WaitAfter,

@@ -31,8 +31,11 @@ func tokenCommand(role, region string, more ...string) string {
 // another returns the remedy for a token that admits no host any more.
 func another(t *issuerv1.Token) string {
 	var flags []string
+	if t.GetHome() != "" {
+		flags = []string{"--region", t.GetHome()}
+	}
 	if t.GetShortLived() {
-		flags = []string{"--short-lived"}
+		flags = append(flags, "--short-lived")
 	}
 	return "create a new token with: " + tokenCommand(t.GetRole(), t.GetRegion(), flags...)
 }
@@ -158,6 +161,11 @@ func roleOf(id identity.ID) config.Role {
 	return config.RoleRegion
 }
 
+// homeAtJoin returns the home that a token names, or else the one that the host asks for.
+func homeAtJoin(t *issuerv1.Token, in *issuerv1.JoinRequest) identity.Home {
+	return identity.Home{Certified: t.GetHome() != "" || in.Home != nil, Region: cmp.Or(t.GetHome(), in.GetHome())}
+}
+
 // enroll issues the certificate of a member, stores the member, and completes the response.
 func (s *Issuer) enroll(
 	ctx context.Context, t *issuerv1.Token, m member, id identity.ID, in *issuerv1.JoinRequest,
@@ -172,7 +180,7 @@ func (s *Issuer) enroll(
 	if err != nil {
 		return err
 	}
-	pem, expires, err := s.issue(id, m.Host, in.GetPublicKey(), in.GetAddresses(), grant.GetDnsNames())
+	pem, expires, err := s.issue(id, m.Host, homeAtJoin(t, in), in.GetPublicKey(), in.GetAddresses(), grant.GetDnsNames())
 	if err != nil {
 		return err
 	}

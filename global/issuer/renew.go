@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
@@ -31,7 +32,11 @@ func (s *Issuer) Renew(ctx context.Context, in *issuerv1.RenewRequest) (*issuerv
 		return nil, err
 	}
 	id, _ := rpc.PeerID(ctx)
-	pem, expires, err := s.issue(id, m.Host, in.GetPublicKey(), in.GetAddresses(), s.namesOf(m))
+	certified := identity.HomeOf(m.presented)
+	if !certified.Certified && in.GetHome() != "" { // the edge chooses once; only a token changes its home later
+		certified = identity.Home{Certified: true, Region: in.GetHome()}
+	}
+	pem, expires, err := s.issue(id, m.Host, certified, in.GetPublicKey(), in.GetAddresses(), s.namesOf(m))
 	if err != nil {
 		return nil, err
 	}
@@ -41,18 +46,23 @@ func (s *Issuer) Renew(ctx context.Context, in *issuerv1.RenewRequest) (*issuerv
 
 // issue returns a certificate in PEM, and its end. The certificate has the IP addresses of at, and
 // no DNS names but the granted ones. Its error is a gRPC status.
-func (s *Issuer) issue(id identity.ID, host string, publicKey []byte, at *issuerv1.Addresses, granted []string) ([]byte, time.Time, error) {
+func (s *Issuer) issue(
+	id identity.ID, host string, certified identity.Home, publicKey []byte, at *issuerv1.Addresses, granted []string,
+) ([]byte, time.Time, error) {
 	key, err := identity.ParsePublicKey(publicKey)
 	hosts, errHosts := hostsOf(id, at)
-	if err := errors.Join(err, errHosts); err != nil {
+	if err := errors.Join(err, errHosts, home.Check(certified.Region)); err != nil {
 		return nil, time.Time{}, status.Error(codes.InvalidArgument, err.Error())
 	}
 	a := s.registry.currentAuthority()
 	if a.key == nil {
 		return nil, time.Time{}, errNoKey
 	}
+	if id.Role != identity.Client || id.IsReader() { // only an edge has a home
+		certified = identity.Home{}
+	}
 	hosts = append(slices.DeleteFunc(hosts, identity.IsDNSName), granted...)
-	chain, err := a.key.Issue(identity.Order{ID: id, Host: host, Key: key, Hosts: hosts, TTL: a.ttl}, s.cfg.Now())
+	chain, err := a.key.Issue(identity.Order{ID: id, Host: host, Key: key, Hosts: hosts, Home: certified, TTL: a.ttl}, s.cfg.Now())
 	if err != nil {
 		return nil, time.Time{}, status.Error(codes.Internal, err.Error())
 	}

@@ -52,8 +52,8 @@ type Client struct {
 // New returns a Client with the content of the last-good file, if there is one. Run keeps
 // it up to date.
 func New(cfg Config) (*Client, error) {
-	cfg.Home = cmp.Or(cfg.Home, joinedHome(cfg.JoinDir))
-	if err := cfg.validate(); err != nil {
+	cfg, err := cfg.withJoinedHome()
+	if err := errors.Join(err, cfg.validate()); err != nil {
 		return nil, fmt.Errorf("catalog config: %w", err)
 	}
 	joined, err := openJoinDir(cfg.JoinDir)

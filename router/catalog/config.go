@@ -22,8 +22,8 @@ type Config struct {
 
 	// Home is the region of this proxy. While at least half of an app's machines there are healthy,
 	// the proxy uses no other region for that app. Without a home, all regions share the traffic,
-	// so a bad deploy in any region fails requests here. Empty means the --region of the token with
-	// which JoinDir was joined, if it had one.
+	// so a bad deploy in any region fails requests here. With JoinDir, leave it empty: the
+	// certificate has the --region of the token, and New refuses another home.
 	Home string
 
 	// Dir is the directory of the last-good file, from which a proxy starts while no router answers.

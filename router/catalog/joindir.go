@@ -55,16 +55,25 @@ func openJoinDir(dir string) (*joinDir, error) {
 // homeKey finds the key home of an edge's configuration file.
 var homeKey = regexp.MustCompile(`(?m)^[ \t]*home[ \t]*=[ \t]*["']([^"'\n]*)["']`)
 
-// joinedHome returns the region of the token with which dir was joined, or "" if it had none.
-func joinedHome(dir string) string {
-	if dir == "" {
-		return ""
+// withJoinedHome returns c with the home in the certificate of JoinDir, and an error if Home contradicts it.
+// If the certificate leaves the home open, the default is the home in edge.toml, which a renewal will certify.
+func (c Config) withJoinedHome() (Config, error) {
+	if c.JoinDir == "" {
+		return c, nil
 	}
-	text, _ := os.ReadFile(filepath.Join(dir, "edge.toml")) // a container may get only the directory tls
-	if found := homeKey.FindSubmatch(text); found != nil {
-		return string(found[1])
+	var certified identity.Home
+	if chain, err := identity.ReadCerts(filepath.Join(c.JoinDir, "tls", "edge.pem")); err == nil { // New reports the error
+		certified = identity.HomeOf(chain[0])
 	}
-	return ""
+	if err := certified.Check(c.Home); err != nil {
+		return c, fmt.Errorf("field Home: %w", err)
+	}
+	c.Home = cmp.Or(c.Home, certified.Region)
+	text, _ := os.ReadFile(filepath.Join(c.JoinDir, "edge.toml")) // a container may get only the directory tls
+	if found := homeKey.FindSubmatch(text); found != nil && !certified.Certified {
+		c.Home = cmp.Or(c.Home, string(found[1]))
+	}
+	return c, nil
 }
 
 // complete returns cfg with the files and routers of the directory. d may be nil.

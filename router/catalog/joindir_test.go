@@ -70,9 +70,22 @@ func TestACatalogFollowsANewRouterInItsJoinDir(t *testing.T) {
 }
 
 func TestTheHomeDefaultsToThatOfTheJoin(t *testing.T) {
-	for _, test := range []struct{ joined, given, want string }{{"iad", "", "iad"}, {"iad", "ams", "ams"}, {"", "", ""}} {
+	iad := identity.Home{Certified: true, Region: "iad"}
+	for _, test := range []struct {
+		certified                    identity.Home
+		joined, given, want, refusal string
+	}{
+		{joined: "iad", want: "iad"},
+		{joined: "iad", given: "ams", want: "ams"},
+		{},
+		{certified: iad, want: "iad"},
+		{certified: iad, joined: "ams", want: "iad"},
+		{certified: iad, given: "iad", want: "iad"},
+		{certified: iad, given: "ams", refusal: "is for the home iad"},
+		{certified: identity.Home{Certified: true}, given: "ams", refusal: "without a home"},
+	} {
 		dir := t.TempDir()
-		writeJoinDir(t, dir, newEdge(t).ca.Files(edgeID), "127.0.0.1:1")
+		writeJoinDir(t, dir, newEdge(t).ca.EdgeFiles("p", test.certified), "127.0.0.1:1")
 		layout, err := installation.Open(dir)
 		must(t, err)
 		text, _, err := layout.Draft(installation.Plan{
@@ -81,6 +94,12 @@ func TestTheHomeDefaultsToThatOfTheJoin(t *testing.T) {
 		must(t, err)
 		must(t, os.WriteFile(layout.ConfigFile(config.RoleEdge), text, 0o600))
 		c, err := catalog.New(catalog.Config{JoinDir: dir, Home: test.given})
+		if test.refusal != "" {
+			if err == nil || !strings.Contains(err.Error(), test.refusal) {
+				t.Errorf("%+v: got %v", test, err)
+			}
+			continue
+		}
 		must(t, err)
 		if got := c.Home(); got != test.want {
 			t.Errorf("%+v: got %q", test, got)

@@ -363,3 +363,6 @@ func (e *Edge) catchUp(ctx context.Context) {
 
 // HomeNodes returns the known gRPC addresses of the home's nodes.
 func (e *Edge) HomeNodes() []string { return e.catalog.HomeNodes() }
+
+// Started returns the time of start that the edge reports.
+func (e *Edge) Started() time.Time { return e.facts.Started() }

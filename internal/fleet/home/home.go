@@ -10,6 +10,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
+// Remedy says how an edge gets a home.
+const Remedy = "Run 'firebreak token create --role edge --region REGION', join with that token on the edge's host, and restart the edge. " +
+	`With a hand-made certificate, add home = "REGION" at the top of edge.toml instead (in Go: catalog.Config.Home)`
+
 // Check returns an error if home is neither empty nor a valid region name.
 func Check(home string) error {
 	if home == "" {

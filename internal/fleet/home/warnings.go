@@ -22,11 +22,10 @@ func (s Settings) Warnings(localities map[string]string) (out []string) {
 		return !found && len(localities) > 0
 	}
 	if s.Home == "" {
-		out = append(out, `no home is set, so a bad deploy in any region can fail requests at the proxy. `+
-			`Add home = "REGION" at the top of edge.toml (in Go: catalog.Config.Home), and restart the edge`)
+		out = append(out, "no home is set, so a bad deploy in any region can fail requests at the proxy. "+Remedy)
 	} else if lacks(s.Home) {
 		out = append(out, fmt.Sprintf("the home %s is not a region of the fleet, so all traffic goes to other regions. "+
-			"Correct the key 'home' and restart the edge, or let a host join that region", s.Home))
+			"Let a host join that region, or correct the key 'home', join with a token for the new home, and restart the edge", s.Home))
 	}
 	for _, region := range s.Failover {
 		if lacks(region) {

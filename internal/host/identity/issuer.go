@@ -103,6 +103,7 @@ type Order struct {
 	Host  string // fingerprint of the host key
 	Key   *ecdsa.PublicKey
 	Hosts []string // DNS names or IP addresses at which ordinary TLS clients connect
+	Home  Home     // of an edge
 	TTL   time.Duration
 }
 
@@ -120,6 +121,7 @@ func (i *Issuer) Issue(o Order, now time.Time) ([]*x509.Certificate, error) {
 		return nil, err
 	}
 	template.Subject.SerialNumber = o.Host
+	template.Subject.Locality = o.Home.locality()
 	// A host chooses its own name, and libpq takes the common name for a DNS name if there is no other.
 	template.Subject.CommonName = o.ID.Role.String() + " " + o.ID.Name
 	cert, err := i.signer.certify(template, o.Key)

@@ -104,6 +104,7 @@ func makeRules() []Rule {
 		{finder, "SuggestGlobals", []identity.Role{identity.Global, identity.Router}, "names addresses to try while no global node answers"},
 		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a blocked change to all proxies, although two proxies crashed or hung after receiving it"},
 		{router, "DenyHold", []identity.Role{identity.Operator}, "blocks a row from all proxies"},
+		{router, "ListNamesakes", []identity.Role{identity.Client}, "an edge asks whether it runs twice"},
 		{router, "GetRoutes", []identity.Role{identity.Router, identity.Operator}, "asks an edge for its routes"},
 		{router, "ExchangeAcmeEdges", []identity.Role{identity.Client}, "edges pass a CA's challenges to each other"},
 		{router, "Forget", forgetters, "clears the alarm for a process that is gone; only an operator may name another process"},

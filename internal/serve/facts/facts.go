@@ -136,3 +136,6 @@ func (m *Monitor) TestDisk() {
 // Alarms describes what is wrong with the disk, the crashes and the certificate. It is cheap
 // enough for every request to /readyz.
 func (m *Monitor) Alarms() []string { return alarm.FindingsOf(m.host()).Texts() }
+
+// Started returns the time of start that Facts gives.
+func (m *Monitor) Started() time.Time { return m.started }

@@ -57,3 +57,25 @@ func (a *Authority) Source(id identity.ID, hosts ...string) *identity.Source {
 	}
 	return source
 }
+
+// EdgeFiles is Files for an edge that has joined with a token.
+func (a *Authority) EdgeFiles(name string, home identity.Home) identity.Files {
+	a.t.Helper()
+	id := identity.ID{Fleet: a.Fleet(), Role: identity.Client, Name: name}
+	files := a.Files(id)
+	issuer, errIssuer := a.NewIssuer(time.Now())
+	key, errKey := identity.NewKey()
+	if err := cmp.Or(errIssuer, errKey); err != nil {
+		a.t.Fatal(err)
+	}
+	public, _ := identity.ParsePublicKey(key.Public) // NewKey has encoded it
+	order := identity.Order{ID: id, Host: identity.KeyFingerprint(key.Public), Key: public, Home: home, TTL: time.Hour}
+	chain, err := issuer.Issue(order, time.Now())
+	if err == nil {
+		err = files.Switch(key, chain)
+	}
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return files
+}

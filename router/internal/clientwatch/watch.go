@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -40,7 +41,9 @@ type clientWatch struct {
 	sender  *sender
 	routes  routeWatch
 
-	reader       bool // a person, who is neither an edge nor a canary
+	holder       identity.Holder // of its certificate; constant
+	home         identity.Home   // in its certificate
+	reader       bool            // a person, who is neither an edge nor a canary
 	saidGoodbye  bool
 	clockAheadMS int64 // according to its last report
 }
@@ -67,10 +70,14 @@ func (s *Server) serve(stream routerv1.RouterService_WatchServer, onlyHome bool)
 	if hello == nil {
 		return status.Error(codes.InvalidArgument, "the first request of a watch must set the field 'hello'")
 	}
+	certificate := rpc.PeerCertificate(stream.Context())
+	certifyHello(hello, identity.HomeOf(certificate))
 	if err := fleet.Region(hello.GetHome()).Check(); onlyHome && err != nil {
 		return status.Errorf(codes.InvalidArgument, "the hello of WatchHome must name a region in the field 'home': %v", err)
 	}
 	w := &clientWatch{server: s, stream: stream, wakeup: make(chan struct{}, 1), transit: s.cfg.Transit.NewClient()}
+	w.holder, _ = identity.HolderOf(certificate) // the handshake has checked it
+	w.home = identity.HomeOf(certificate)
 	w.routes = newRouteWatch(hello)
 	w.sender = newSender(hello, stream.Send, w.transit)
 	defer w.transit.Close()
@@ -191,6 +198,7 @@ func (w *clientWatch) handle(req *routerv1.WatchRequest) error {
 			return nil
 		}
 		report := boundedReport(w.stream.Context(), part.Report)
+		certifyReport(report, w.home)
 		// A report that was delayed makes its clock seem behind, so it takes two to say that.
 		report.ClockAheadMs, w.clockAheadMS = max(report.GetClockAheadMs(), min(0, w.clockAheadMS)), report.GetClockAheadMs()
 		report.KeepsRoutes = w.routes.questions != nil

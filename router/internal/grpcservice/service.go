@@ -121,6 +121,11 @@ func (s *Service) Status(ctx context.Context, _ *routerv1.StatusRequest) (*route
 	return resp, nil
 }
 
+// ListNamesakes returns the edges that have the caller's name and host key.
+func (s *Service) ListNamesakes(ctx context.Context, _ *routerv1.ListNamesakesRequest) (*routerv1.ListNamesakesResponse, error) {
+	return s.cfg.Clients.ListNamesakes(ctx), nil
+}
+
 // Fleet describes every process of the fleet and lists the alarms.
 func (s *Service) Fleet(ctx context.Context, req *routerv1.FleetRequest) (*routerv1.FleetResponse, error) {
 	if home := req.GetEdgesOf(); home != "" {

@@ -80,8 +80,9 @@ starts. With a token, the copy joins under its own name with new keys. It keeps
 your settings, and renames the original's files to NAME.copy-TIME. If the disk
 has moved and the original is permanently gone, --moved keeps name and data.
 
-An edge's token can name its home region. If the edge has already joined without
-a home, join adds that home to edge.toml and restarts the edge.
+An edge's token can name its home region, which goes into its certificate. If the
+edge has joined without a home, join gives it that home and restarts it. To move
+an edge, change home in edge.toml, and join with a token for the new home.
 
 --certificate-only joins a Go proxy, with an edge's token and --dir. The process
 then opens no port, and only renews the files in that directory, which the proxy

@@ -35,8 +35,8 @@ region of new nodes yet, it is added.
 
 With --role edge, --region is the home of the edges: they use other regions only
 for traffic that their home cannot serve. Without a home, a bad deploy in any
-region fails requests at the edge. Only the token itself contains the home, so
-'token list' does not show it.
+region fails requests at the edge. The home is part of the edge's certificate, so
+only another token changes it.
 
 By default, a token for a region or for edges admits any number of hosts for 24
 hours. A token for a router admits one host. A token for a global node admits
@@ -187,7 +187,7 @@ func tokenListCommand(e *env) *cobra.Command {
 				if t.MaxUses > 0 {
 					uses += fmt.Sprintf(" of %d", t.MaxUses)
 				}
-				what := strings.Join(strings.Fields(t.Role+" "+t.Region), " ")
+				what := strings.Join(strings.Fields(t.Role+" "+t.Region+" "+t.Home), " ")
 				if t.ShortLived {
 					what += " (short-lived)"
 				}
@@ -206,12 +206,12 @@ token | the token, with its secret
 command | the command to run on the new host
 new_region | true if the region was new, and was added to the fleet
 replaced | number of hosts that --replace revoked
-home | the home region of edges that join with the token; absent for none
 unknown_home | true if the fleet has no such region
 `
 
 const tokenJSON = `
 id, role, region, uses, created_unix_ms, expires_unix_ms, created_by |
+home | the home region of edges that join with the token; absent for none
 name | the only host name that may join with the token; empty for any
 dns_names | DNS names that each host gets in its certificate; absent for none
 short_lived | true if the token is for short-lived hosts

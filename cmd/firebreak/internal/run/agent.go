@@ -33,6 +33,7 @@ func (s *process) openAgent(f config.File, path string) {
 		cfg.Globals = f.Globals
 	case *config.Edge:
 		cfg.Routers = f.Routers
+		cfg.Home = s.homeOf(f)
 	}
 	if renewal.HasJoined(s.identity) {
 		earlier, _ := revocation.Read(filepath.Join(s.Data, revocation.File)) // if it is damaged, the agent fetches them again

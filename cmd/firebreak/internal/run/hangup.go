@@ -33,7 +33,7 @@ func hangups() (_ <-chan os.Signal, stop func()) {
 func (s process) checkConfig(n any, running config.File, reload func() (config.File, error)) {
 	f, err := reload()
 	if err == nil && s.identity != nil {
-		err = config.Match(s.identity.ID(), f)
+		err = s.matchCertificate(f)
 	}
 	if err != nil {
 		s.log.Error("SIGHUP: the configuration file is invalid and the next start would fail; this process continues with the old configuration", "err", err)

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"log/slog"
@@ -37,6 +38,18 @@ type process struct {
 	follower *revocation.Follower
 	routers  []string // in the file of an edge
 }
+
+// matchCertificate returns an error if a configuration contradicts the certificate.
+func (s process) matchCertificate(f config.File) error {
+	err := config.Match(s.identity.ID(), f)
+	if edge, ok := f.(*config.Edge); ok {
+		err = errors.Join(err, s.identity.Home().Check(edge.Home))
+	}
+	return err
+}
+
+// homeOf returns the home with which an edge runs.
+func (s process) homeOf(f *config.Edge) string { return cmp.Or(f.Home, s.identity.Home().Region) }
 
 // readFiles reads the files that other programs put on this host: the
 // certificate, the tokens and the control file.

@@ -75,7 +75,7 @@ func run(ctx context.Context, f config.File, o options) error {
 	if err := awaitFiles(ctx, s, hangups, func() error { return s.readFiles(f) }); err != nil {
 		return nil // told to stop
 	}
-	if err := config.Match(s.identity.ID(), f); err != nil {
+	if err := s.matchCertificate(f); err != nil {
 		return exit.With(exit.Config, fmt.Errorf("%s: %w", s.TLS.Cert, err))
 	}
 	unlock, err := lock(s.Data)
@@ -115,7 +115,7 @@ func run(ctx context.Context, f config.File, o options) error {
 	o.probes.MarkStarted()
 	defer o.probes.Reset()
 	look := func() { s.checkConfig(n, f, o.reload) }
-	return s.whileOriginal(ctx, clone.Role{Path: o.path, File: f}, func(ctx context.Context) error {
+	return s.whileOriginal(ctx, clone.Role{Path: o.path, File: f}, n, func(ctx context.Context) error {
 		return serve(ctx, n, s, follow, func(ctx context.Context) error { return handleHangups(ctx, hangups, n, s, look) })
 	})
 }

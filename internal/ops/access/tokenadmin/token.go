@@ -24,6 +24,7 @@ type Token struct {
 	ID        string `json:"id"`
 	Role      string `json:"role"`
 	Region    string `json:"region"`
+	Home      string `json:"home,omitempty"`     // of the edges that join with it
 	Name      string `json:"name"`               // the only name that may join; empty for any
 	State     string `json:"state"`              // active, expired, used or revoked
 	Stranded  bool   `json:"stranded,omitempty"` // it is active, but names none of the fleet's global nodes
@@ -45,7 +46,7 @@ const RoleReader = "reader"
 
 func tokenOf(t *issuerpb.Token) Token {
 	out := Token{
-		ID: t.GetId(), Role: t.GetRole(), Region: t.GetRegion(), Name: t.GetName(), State: t.GetState(),
+		ID: t.GetId(), Role: t.GetRole(), Region: t.GetRegion(), Home: t.GetHome(), Name: t.GetName(), State: t.GetState(),
 		Uses: t.GetUses(), MaxUses: t.GetMaxUses(), ShortLived: t.GetShortLived(), Stranded: t.GetStranded(),
 		Created: t.GetCreatedUnixMs(), Expires: t.GetExpiresUnixMs(), CreatedBy: t.GetCreatedBy(), DNSNames: t.GetDnsNames(),
 	}
@@ -93,7 +94,7 @@ func (o Order) request() *issuerpb.CreateTokenRequest {
 	}
 	return &issuerpb.CreateTokenRequest{
 		Role: string(o.Role), Region: o.Region, Name: cmp.Or(o.Replace, o.Name), TtlMs: max(1, ttl.Milliseconds()), MaxUses: uses,
-		ShortLived: o.ShortLived, DnsNames: o.DNSNames,
+		ShortLived: o.ShortLived, DnsNames: o.DNSNames, Home: o.Home,
 	}
 }
 
@@ -105,8 +106,7 @@ type Created struct {
 	NewRegion bool   `json:"new_region"`
 	Replaced  int    `json:"replaced"` // hosts of the name that this call has revoked
 
-	Home        string `json:"home,omitempty"`         // only Text has it, so no list of tokens can show it
-	UnknownHome bool   `json:"unknown_home,omitempty"` // the fleet has no such region
+	UnknownHome bool `json:"unknown_home,omitempty"` // the fleet has no such region
 }
 
 // CreateToken makes a token.
@@ -164,7 +164,7 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 			_, _ = conn.Issuer().RevokeToken(ctx, &issuerpb.RevokeTokenRequest{Id: made.Secret.ID()})
 			return err
 		}
-		made.Home = o.Home // the issuer never learns it
+		made.Home = o.Home // the edge asks for it, even if the global node has not stored it
 		out.Token = tokenOf(reply.GetToken())
 		out.Home = made.Home
 		out.Text = made.Text()

@@ -3,12 +3,14 @@
 //
 // The node asks the edges that are connected to the region, and a router tells it which others should be. An
 // edge that should answer and does not keeps the wait from succeeding. So does having no edge at all.
+// The router is asked beside the wait, so a slow or silent one delays it by a second at most.
 package edgewait
 
 import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -26,9 +28,7 @@ const (
 )
 
 const (
-	lookEvery   = 200 * time.Millisecond
-	listEvery   = 2 * time.Second // between two requests for the router's list of edges
-	listRetries = 2               // of the first such request: without a list, an edge that is down goes unnoticed
+	lookEvery = 200 * time.Millisecond
 
 	// lookTimeout limits one look. It is well above the node's own limits, so that a look names the silent edges.
 	lookTimeout = 30 * time.Second
@@ -62,23 +62,30 @@ type Reason struct {
 // waiter holds what one wait has learned.
 type waiter struct {
 	Request
-	node   regionpb.RegionServiceClient
-	suffix string // of the ids of the node's own machines
+	node     regionpb.RegionServiceClient
+	roster   *roster
+	deadline time.Time
+	suffix   string // of the ids of the node's own machines
 
 	machines map[string]*regionpb.Machine // by name, as last seen
 	seen     map[string]bool              // the edges that have answered
-	listed   []*regionpb.ListedEdge       // by a router
-	listedAt time.Time                    // zero before the first request
-	noRouter bool
 }
 
 // Wait looks until the goal is reached or the time is over. An error means that it cannot find out.
 func Wait(ctx context.Context, node regionpb.RegionServiceClient, req Request) (Result, error) {
-	deadline := time.Now().Add(req.Timeout)
 	w := &waiter{Request: req, node: node, machines: map[string]*regionpb.Machine{}, seen: map[string]bool{}}
+	w.deadline = time.Now().Add(req.Timeout)
+	w.roster = &roster{node: node, begun: time.Now(), asked: make(chan struct{})}
+	if req.Goal != Ready {
+		var listing sync.WaitGroup
+		beside, stop := context.WithCancel(ctx)
+		listing.Go(func() { w.roster.run(beside) })
+		defer listing.Wait()
+		defer stop()
+	}
 	for {
 		r, err := w.look(ctx)
-		if err != nil || r.Reached || !time.Now().Before(deadline) {
+		if err != nil || r.Reached || !time.Now().Before(w.deadline) {
 			return r, err
 		}
 		if err := backoff.Wait(ctx, lookEvery); err != nil {

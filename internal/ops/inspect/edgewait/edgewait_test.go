@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/edgewait"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -24,8 +26,9 @@ type node struct {
 	regionpb.RegionServiceClient
 	listed  []*regionpb.ListedEdge
 	listErr error
-	misses  int       // of the router, before it answers
-	rounds  []answers // the last one repeats
+	delay   time.Duration // of the router's answer
+	recent  bool          // the node remembers such an answer
+	rounds  []answers     // the last one repeats
 	silent  []string
 }
 
@@ -41,12 +44,17 @@ func (*node) GetMachine(_ context.Context, req *regionpb.GetMachineRequest, _ ..
 	return &regionpb.GetMachineResponse{Claims: []*regionpb.Machine{m}}, nil
 }
 
-func (n *node) ListEdges(context.Context, *regionpb.ListEdgesRequest, ...grpc.CallOption) (*regionpb.ListEdgesResponse, error) {
-	if n.misses > 0 {
-		n.misses--
-		return nil, status.Error(codes.Unavailable, "")
+func (n *node) ListEdges(ctx context.Context, req *regionpb.ListEdgesRequest, _ ...grpc.CallOption) (*regionpb.ListEdgesResponse, error) {
+	if req.GetRecent() && !n.recent {
+		return nil, status.Error(codes.NotFound, "")
 	}
-	return &regionpb.ListEdgesResponse{Edges: n.listed}, n.listErr
+	if !req.GetRecent() && backoff.Wait(ctx, n.delay) != nil {
+		return nil, ctx.Err()
+	}
+	if n.listErr != nil {
+		return nil, n.listErr
+	}
+	return &regionpb.ListEdgesResponse{Edges: n.listed}, nil
 }
 
 func (n *node) AskEdges(context.Context, *regionpb.AskEdgesRequest, ...grpc.CallOption) (*regionpb.AskEdgesResponse, error) {
@@ -82,7 +90,8 @@ func TestAWaitSucceedsOnlyIfEveryExpectedEdgeConfirms(t *testing.T) {
 		"none follows the app": {node: node{rounds: []answers{{aloof}}}, want: "false [] [{   no edge of this region"},
 		"one does not follow":  {node: node{rounds: []answers{{done, aloof}}, listed: e2("alive", "")}, want: "true [e1]"},
 		"one is down":          {node: node{rounds: []answers{{done}}, listed: e2("unreachable", "")}, want: "false [e1] [{ e2  it is down"},
-		"a slow router":        {node: node{rounds: []answers{{done}}, listed: e2("unreachable", ""), misses: 2}, want: "false [e1] [{ e2  it is down"},
+		"a slow router":        {node: node{rounds: []answers{{done}}, listed: e2("unreachable", ""), delay: 900 * time.Millisecond}, want: "false [e1] [{ e2  it is down"},
+		"a recent list":        {node: node{rounds: []answers{{done}}, listed: e2("unreachable", ""), delay: time.Hour, recent: true}, want: "false [e1] [{ e2  it is down"},
 		"one is not asked":     {node: node{rounds: []answers{{done}}, listed: e2("alive", "")}, want: "false [e1] [{ e2  it is connected to no node"},
 		"one is ignored":       {node: node{rounds: []answers{{done}}, listed: e2("unreachable", "")}, ignored: []string{"e2"}, want: "true [e1]"},
 		"all are ignored":      {node: node{listed: e2("unreachable", "")}, ignored: []string{"e2"}, want: "false"},
@@ -103,5 +112,30 @@ func TestAWaitSucceedsOnlyIfEveryExpectedEdgeConfirms(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestTheRouterHardlyDelaysAWait(t *testing.T) {
+	done := answers{{Edge: "e1", Done: true}}
+	afterASecond := append(slices.Repeat([]answers{{{Edge: "e1"}}}, 5), done)
+	noRouter := status.Error(codes.Unavailable, "")
+	for name, router := range map[string]node{
+		"near": {}, "far": {delay: 900 * time.Millisecond}, "frozen": {delay: 3 * time.Second, listErr: noRouter}, "gone": {listErr: noRouter},
+	} {
+		for _, c := range []struct {
+			rounds []answers
+			recent bool
+			within time.Duration
+		}{{afterASecond, false, time.Second}, {[]answers{done}, true, 50 * time.Millisecond}, {[]answers{done}, false, time.Second}} {
+			synctest.Test(t, func(t *testing.T) {
+				router.rounds = c.rounds
+				router.recent = c.recent
+				begun := time.Now()
+				r, err := edgewait.Wait(t.Context(), &router, edgewait.Request{Goal: edgewait.Served, Names: []string{"up"}, Timeout: time.Minute})
+				if took := time.Since(begun); err != nil || !r.Reached || r.NoRouter != (router.listErr != nil) || took > c.within {
+					t.Errorf("%s router, %d looks, recent %t: %+v, %v after %v", name, len(c.rounds), c.recent, r, err, took)
+				}
+			})
+		}
 	}
 }

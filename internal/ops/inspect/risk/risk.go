@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 )
 
@@ -179,6 +180,6 @@ func (r *Report) assessEdges(all []statussurvey.Process) {
 	}
 	if len(homeless) > 0 {
 		r.add(NoHome, homeless, "Losing the routers stops all updates to the proxy, and a bad deploy in any region can fail its requests.",
-			`Add home = "REGION" at the top of edge.toml (in Go: catalog.Config.Home), and restart the edge.`)
+			home.Remedy+".")
 	}
 }

@@ -8,10 +8,12 @@
 //     The role asks before it starts, and for a day while it runs. So an original that was off when
 //     its copy started gets its name back.
 //   - It has left that address with this start, and a peer refuses it because its name is in use.
+//   - It is an edge, and a router lists another running edge with its host key. That one has started
+//     earlier and runs on for 20 s, or has returned to the address that this one has left in the last day.
 //
-// The last two verdicts are saved, so the copy stays down while the original restarts. An edge has no
-// address, and neither has a role that advertises a DNS name or the address of a NAT. If their copy
-// keeps the machine id, only the alarm alarm.NameDuplicate shows it.
+// The last three verdicts are saved, so the copy stays down while the original restarts. Another role has
+// no address if it advertises a DNS name or the address of a NAT. If its copy keeps the machine id, only
+// the alarm alarm.NameDuplicate shows it.
 //
 // # Files
 //

@@ -21,6 +21,9 @@ type origin struct {
 	Former  string    `json:"former,omitempty"`  // the Address that it left at MovedAt
 	MovedAt time.Time `json:"moved_at,omitzero"`
 
+	SeenAt         string `json:"seen_at,omitempty"`          // the IP address from which a router sees an edge
+	FormerlySeenAt string `json:"formerly_seen_at,omitempty"` // the SeenAt that it left at MovedAt
+
 	Verdict string `json:"verdict,omitempty"` // why it is a copy, although the machine id does not show that
 }
 
@@ -33,6 +36,14 @@ func (o origin) watched() string {
 		return ""
 	}
 	return o.Former
+}
+
+// watchedEdge is watched for an edge.
+func (o origin) watchedEdge() string {
+	if time.Since(o.MovedAt) > watchFor {
+		return ""
+	}
+	return o.FormerlySeenAt
 }
 
 // RecordFile returns the path of the role's record.

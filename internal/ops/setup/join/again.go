@@ -37,9 +37,6 @@ func (cfg Config) enrollAgain(ctx context.Context, f config.File) (e Enrolled, e
 	if err := cfg.Given.Save(f.Shared().TLS.Files()); err != nil {
 		return e, err
 	}
-	if err := cfg.addHome(ctx, &e); err != nil {
-		return e, err
-	}
 	if why != "" {
 		if len(cfg.Token.Globals) == 0 {
 			return e, fmt.Errorf("%s; %w", why, ErrNoToken)
@@ -50,6 +47,9 @@ func (cfg Config) enrollAgain(ctx context.Context, f config.File) (e Enrolled, e
 		}
 		e.Changed = true
 		e.follows = false
+	}
+	if err := cfg.addHome(ctx, &e); err != nil { // only now does the certificate allow it
+		return e, err
 	}
 	return e, installation.SetLeft(f.Shared().Data, false) // a leave that has failed is called off
 }
@@ -82,11 +82,14 @@ func (cfg Config) checkSame(f config.File) error {
 // a valid certificate stays.
 func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 	source, err := identity.Load(f.Shared().TLS.Files())
+	home := cmp.Or(cfg.Token.Home, homeOf(f))
 	switch {
 	case err != nil || config.Match(source.ID(), f) != nil:
 		return "this host has no usable certificate in " + f.Shared().TLS.Cert
 	case !renewal.HasJoined(source):
 		return "this host's certificate was not issued by a global node"
+	case source.Home().Check(home) != nil:
+		return "this host's certificate is not for the home " + home
 	case cfg.NewAuthority && !slices.Contains(cfg.Token.Pins, source.Facts("").GetAuthority()):
 		return "this host's certificate is from another CA than the token"
 	case source.CheckAuthority() != nil:

@@ -111,7 +111,7 @@ func (cfg Config) enrollFirst(ctx context.Context) (config.File, error) {
 		return nil, err
 	}
 	files := f.Shared().TLS.Files()
-	answer, err := cfg.request(ctx, renewal.Request{Name: plan.Name, Addresses: renewal.AddressesOf(f), Files: files})
+	answer, err := cfg.request(ctx, renewal.Request{Name: plan.Name, Home: homeOf(f), Addresses: renewal.AddressesOf(f), Files: files})
 	if err != nil {
 		return nil, err
 	}

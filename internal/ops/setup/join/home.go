@@ -1,11 +1,13 @@
 package join
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
@@ -20,6 +22,15 @@ func homeOf(f config.File) string {
 	return ""
 }
 
+// homeInForce returns the home with which an edge runs: that of its file, or else of its certificate.
+func homeInForce(f config.File) string {
+	source, err := identity.Load(f.Shared().TLS.Files())
+	if err != nil { // the process reports that
+		return homeOf(f)
+	}
+	return cmp.Or(homeOf(f), source.Home().Region)
+}
+
 // checkSameHome returns an error if the token has a home that the file lacks, and addHome may not add.
 func (cfg Config) checkSameHome(f config.File) error {
 	want := cfg.Token.Home
@@ -29,10 +40,10 @@ func (cfg Config) checkSameHome(f config.File) error {
 	case want == "" || want == has:
 	case has != "":
 		return exit.Usagef("the token is for the home %s, but %s says %s: use a token for that home, "+
-			"or change the file and restart the process", want, path, has)
+			"or change the file and join again", want, path, has)
 	case !cfg.Layout.OriginOf(config.RoleEdge).Drafted:
 		return exit.Usagef("the token is for the home %s, but join does not change a file that you wrote: "+
-			"add home = %[1]q at the top of %s, and restart the process", want, path)
+			"add home = %[1]q at the top of %s, join again, and restart the process", want, path)
 	}
 	return nil
 }
@@ -91,5 +102,5 @@ func HomeWarnings(ctx context.Context, f config.File) []string {
 			localities[r.GetRegion()] = r.GetLocality()
 		}
 	}
-	return home.Settings{Home: edge.Home, Failover: edge.FailoverList(), Locality: edge.Locality}.Warnings(localities)
+	return home.Settings{Home: homeInForce(f), Failover: edge.FailoverList(), Locality: edge.Locality}.Warnings(localities)
 }

@@ -95,7 +95,7 @@ func Join(ctx context.Context, cfg Config) (Result, error) {
 func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 	l, role, c := cfg.Layout, cfg.Token.Role, e.File.Shared()
 	r := Result{
-		Role: role, Fleet: c.Fleet, Region: regionOf(e.File), Home: homeOf(e.File), Name: c.Node,
+		Role: role, Fleet: c.Fleet, Region: regionOf(e.File), Home: homeInForce(e.File), Name: c.Node,
 		Address: renewal.AddressesOf(e.File).GetGrpc(),
 		Config:  l.ConfigFile(role), Changed: e.Changed, Warnings: []string{},
 	}

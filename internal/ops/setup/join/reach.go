@@ -61,7 +61,7 @@ func (w WaitConfig) reachesRegions(ctx context.Context) ([]string, error) {
 
 // reachesHome warns of gateways of its home that an edge cannot call. It needs one when no router answers.
 func (w WaitConfig) reachesHome(ctx context.Context) ([]string, error) {
-	home := homeOf(w.File)
+	home := homeInForce(w.File)
 	if home == "" {
 		return nil, nil
 	}

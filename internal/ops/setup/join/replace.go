@@ -86,10 +86,11 @@ func (cfg Config) stage(ctx context.Context, f config.File, next identity.Files)
 	if err := copyFiles(files, next); err != nil {
 		return err
 	}
-	r := renewal.Request{Name: f.Shared().Node, Addresses: renewal.AddressesOf(f), Files: next}
+	r := renewal.Request{Name: f.Shared().Node, Home: homeOf(f), Addresses: renewal.AddressesOf(f), Files: next}
 	if chain, err := identity.ReadCerts(files.Cert); err == nil {
 		id, _ := identity.FromCertificate(chain[0]) // an invalid one has no role
 		r.GatewayRole = id.Role == identity.Gateway
+		r.Home = cmp.Or(r.Home, identity.HomeOf(chain[0]).Region)
 	}
 	answer, err := cfg.request(ctx, r)
 	if err != nil {

@@ -1,6 +1,7 @@
 package renewal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 type Request struct {
 	Token       token.Token
 	Name        string
+	Home        string // of an edge whose token names none; may be empty
 	Addresses   *issuerv1.Addresses
 	GatewayRole bool            // a region node keeps the role gateway, which its certificate has had so far
 	Files       identity.Files  // where the certificate goes; new files belong to the owner of their directory
@@ -86,7 +88,7 @@ func (r Request) askUntilAnswered(
 	ctx context.Context, host identity.HostKey, key *identity.Key,
 ) (*issuerv1.JoinResponse, error) {
 	request := &issuerv1.JoinRequest{
-		Secret: r.Token.Secret[:], Name: r.Name, Addresses: r.Addresses, GatewayRole: r.GatewayRole,
+		Secret: r.Token.Secret[:], Name: r.Name, Addresses: r.Addresses, GatewayRole: r.GatewayRole, Home: new(cmp.Or(r.Token.Home, r.Home)),
 		PublicKey: key.Public, HostKey: host.PublicKey(), Signature: signed.Claim(host.PrivateKey, key.Public),
 	}
 	wait := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: 3 * time.Second}, rand.Uint64())

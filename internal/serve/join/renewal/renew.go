@@ -204,7 +204,7 @@ func (r *renewer) ask(ctx context.Context, address string, key *identity.Key) ([
 	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, renewWithin)
 	defer cancel()
-	request := &issuerv1.RenewRequest{PublicKey: key.Public, Addresses: r.cfg.Addresses}
+	request := &issuerv1.RenewRequest{PublicKey: key.Public, Addresses: r.cfg.Addresses, Home: r.cfg.Home}
 	response, err := issuerv1.NewIssuerServiceClient(conn).Renew(ctx, request)
 	if err != nil {
 		return nil, plainError(err)

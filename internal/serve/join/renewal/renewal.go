@@ -79,6 +79,7 @@ import (
 type Config struct {
 	Identity  *identity.Source    // required; somebody else runs it
 	Addresses *issuerv1.Addresses // where others dial this process
+	Home      string              // of an edge; a renewal certifies it if the certificate leaves the home open
 
 	// The addresses of the configuration file. For a global node, Globals is its own address: it
 	// follows only itself, so it refuses a peer as soon as it has the revocation.

@@ -37,7 +37,7 @@ type Token struct {
 	Fleet   string
 	Role    config.Role
 	Region  string   // for the role region only
-	Home    string   // for the role edge only; may be empty. The issuer never learns it
+	Home    string   // for the role edge only; may be empty
 	Name    string   // the only name that may join; empty for any
 	Globals []string // host:port of global nodes, in the order to try
 	Pins    []string // fingerprints of authorities; a global node must have its certificate from one
@@ -89,6 +89,9 @@ func (t Token) Check() error {
 		return err
 	}
 	errs := []error{t.Identity("any").Check(), home.Check(t.Home), t.CheckShortLived()}
+	if t.Home != "" && t.Role != config.RoleEdge {
+		errs = append(errs, fmt.Errorf("the role %s has no home: only an edge has one", t.Role))
+	}
 	if t.Name != "" {
 		errs = append(errs, fleet.Worker(t.Name).Check())
 	}

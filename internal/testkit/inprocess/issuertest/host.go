@@ -16,6 +16,7 @@ import (
 // Host is a process with an agent, and a gRPC server that answers only health checks.
 type Host struct {
 	Name      string
+	Home      string // in the file of an edge
 	Files     identity.Files
 	Addresses *issuerv1.Addresses
 
@@ -42,7 +43,7 @@ func (h *Host) Join(t token.Token) (*issuerv1.JoinResponse, error) {
 	ctx, cancel := context.WithTimeout(h.fleet.t.Context(), time.Minute)
 	defer cancel()
 	return renewal.Join(ctx, renewal.Request{
-		Token: t, Name: h.Name, Addresses: h.Addresses, Files: h.Files, Network: &h.fleet.Network,
+		Token: t, Name: h.Name, Home: h.Home, Addresses: h.Addresses, Files: h.Files, Network: &h.fleet.Network,
 	})
 }
 
@@ -54,7 +55,7 @@ func (h *Host) Start() {
 	h.Source, err = identity.Load(h.Files)
 	f.check(err)
 	h.Agent = renewal.Open(renewal.Config{
-		Identity: h.Source, Addresses: h.Addresses, Globals: []string{Address}, Network: &f.Network,
+		Identity: h.Source, Addresses: h.Addresses, Home: h.Home, Globals: []string{Address}, Network: &f.Network,
 	})
 	h.Stop = f.Go(h.Source.Run, h.Agent.Run, f.server(h.Addresses.GetGrpc(), h.Source, nil, nil))
 }

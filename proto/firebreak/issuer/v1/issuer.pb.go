@@ -315,6 +315,7 @@ type JoinRequest struct {
 	HostKey       []byte                 `protobuf:"bytes,5,opt,name=host_key,json=hostKey,proto3" json:"host_key,omitempty"`              // the public host key: Ed25519
 	Signature     []byte                 `protobuf:"bytes,6,opt,name=signature,proto3" json:"signature,omitempty"`                         // of public_key, by the host key
 	GatewayRole   bool                   `protobuf:"varint,7,opt,name=gateway_role,json=gatewayRole,proto3" json:"gateway_role,omitempty"` // a region node asks for the role gateway, which its certificate has had so far
+	Home          *string                `protobuf:"bytes,40,opt,name=home,proto3,oneof" json:"home,omitempty"`                            // that an edge asks for, if its token names none; empty for none, and absent to leave it open
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +397,13 @@ func (x *JoinRequest) GetGatewayRole() bool {
 		return x.GatewayRole
 	}
 	return false
+}
+
+func (x *JoinRequest) GetHome() string {
+	if x != nil && x.Home != nil {
+		return *x.Home
+	}
+	return ""
 }
 
 // JoinResponse has a refusal and its reason, or all that a process needs to start.
@@ -1000,6 +1008,7 @@ type RenewRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	PublicKey     []byte                 `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // ECDSA P-256, PKIX
 	Addresses     *Addresses             `protobuf:"bytes,2,opt,name=addresses,proto3" json:"addresses,omitempty"`
+	Home          string                 `protobuf:"bytes,40,opt,name=home,proto3" json:"home,omitempty"` // of an edge; it counts only if the caller's certificate leaves the home open
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1046,6 +1055,13 @@ func (x *RenewRequest) GetAddresses() *Addresses {
 		return x.Addresses
 	}
 	return nil
+}
+
+func (x *RenewRequest) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
 }
 
 type RenewResponse struct {
@@ -1342,6 +1358,7 @@ type Token struct {
 	CreatedBy     string                 `protobuf:"bytes,10,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	Authority     string                 `protobuf:"bytes,11,opt,name=authority,proto3" json:"authority,omitempty"`                      // fingerprint; the token expires when the fleet issues from another authority
 	ShortLived    bool                   `protobuf:"varint,12,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"` // it admits only short-lived hosts
+	Home          string                 `protobuf:"bytes,40,opt,name=home,proto3" json:"home,omitempty"`                                // of the edges that join with it; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1481,6 +1498,13 @@ func (x *Token) GetShortLived() bool {
 	return false
 }
 
+func (x *Token) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
 type CreateTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
@@ -1490,6 +1514,7 @@ type CreateTokenRequest struct {
 	TtlMs         int64                  `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	MaxUses       uint32                 `protobuf:"varint,5,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
 	ShortLived    bool                   `protobuf:"varint,6,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`
+	Home          string                 `protobuf:"bytes,40,opt,name=home,proto3" json:"home,omitempty"` // for the role edge only; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1571,6 +1596,13 @@ func (x *CreateTokenRequest) GetShortLived() bool {
 		return x.ShortLived
 	}
 	return false
+}
+
+func (x *CreateTokenRequest) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
 }
 
 type CreateTokenResponse struct {
@@ -2448,7 +2480,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x16SuggestGlobalsResponse\"7\n" +
 	"\tAddresses\x12\x12\n" +
 	"\x04grpc\x18\x01 \x01(\tR\x04grpc\x12\x16\n" +
-	"\x06gossip\x18\x02 \x01(\tR\x06gossip\"\xf2\x01\n" +
+	"\x06gossip\x18\x02 \x01(\tR\x06gossip\"\x94\x02\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12<\n" +
@@ -2457,7 +2489,9 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x19\n" +
 	"\bhost_key\x18\x05 \x01(\fR\ahostKey\x12\x1c\n" +
 	"\tsignature\x18\x06 \x01(\fR\tsignature\x12!\n" +
-	"\fgateway_role\x18\a \x01(\bR\vgatewayRole\"\x84\x03\n" +
+	"\fgateway_role\x18\a \x01(\bR\vgatewayRole\x12\x17\n" +
+	"\x04home\x18( \x01(\tH\x00R\x04home\x88\x01\x01B\a\n" +
+	"\x05_home\"\x84\x03\n" +
 	"\fJoinResponse\x126\n" +
 	"\arefusal\x18\x01 \x01(\x0e2\x1c.firebreak.issuer.v1.RefusalR\arefusal\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12 \n" +
@@ -2502,11 +2536,12 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x18FollowRevocationsRequest\"t\n" +
 	"\x19FollowRevocationsResponse\x12\x18\n" +
 	"\aglobals\x18\x01 \x03(\tR\aglobals\x12=\n" +
-	"\vrevocations\x18\x02 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"k\n" +
+	"\vrevocations\x18\x02 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"\x7f\n" +
 	"\fRenewRequest\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12<\n" +
-	"\taddresses\x18\x02 \x01(\v2\x1e.firebreak.issuer.v1.AddressesR\taddresses\"1\n" +
+	"\taddresses\x18\x02 \x01(\v2\x1e.firebreak.issuer.v1.AddressesR\taddresses\x12\x12\n" +
+	"\x04home\x18( \x01(\tR\x04home\"1\n" +
 	"\rRenewResponse\x12 \n" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\"c\n" +
 	"\rFollowRequest\x12<\n" +
@@ -2525,7 +2560,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05leave\x18\x04 \x01(\bR\x05leave\"\x10\n" +
-	"\x0eRevokeResponse\"\x9d\x03\n" +
+	"\x0eRevokeResponse\"\xb1\x03\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
@@ -2544,7 +2579,8 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	" \x01(\tR\tcreatedBy\x12\x1c\n" +
 	"\tauthority\x18\v \x01(\tR\tauthority\x12\x1f\n" +
 	"\vshort_lived\x18\f \x01(\bR\n" +
-	"shortLived\"\xc4\x01\n" +
+	"shortLived\x12\x12\n" +
+	"\x04home\x18( \x01(\tR\x04home\"\xd8\x01\n" +
 	"\x12CreateTokenRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -2553,7 +2589,8 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x04 \x01(\x03R\x05ttlMs\x12\x19\n" +
 	"\bmax_uses\x18\x05 \x01(\rR\amaxUses\x12\x1f\n" +
 	"\vshort_lived\x18\x06 \x01(\bR\n" +
-	"shortLived\"[\n" +
+	"shortLived\x12\x12\n" +
+	"\x04home\x18( \x01(\tR\x04home\"[\n" +
 	"\x13CreateTokenResponse\x120\n" +
 	"\x05token\x18\x01 \x01(\v2\x1a.firebreak.issuer.v1.TokenR\x05token\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\"\x13\n" +
@@ -2760,6 +2797,7 @@ func file_firebreak_issuer_v1_issuer_proto_init() {
 	if File_firebreak_issuer_v1_issuer_proto != nil {
 		return
 	}
+	file_firebreak_issuer_v1_issuer_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -4944,7 +4944,9 @@ func (x *AskEdgesResponse) GetSilentNodes() []string {
 }
 
 type ListEdgesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ask no router, and repeat the outcome of a call in the last 30 s. NOT_FOUND if there was none.
+	Recent        bool `protobuf:"varint,40,opt,name=recent,proto3" json:"recent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4977,6 +4979,13 @@ func (x *ListEdgesRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListEdgesRequest.ProtoReflect.Descriptor instead.
 func (*ListEdgesRequest) Descriptor() ([]byte, []int) {
 	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *ListEdgesRequest) GetRecent() bool {
+	if x != nil {
+		return x.Recent
+	}
+	return false
 }
 
 type ListEdgesResponse struct {
@@ -9267,8 +9276,9 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\rignored_edges\x18\x02 \x03(\tR\fignoredEdges\"p\n" +
 	"\x10AskEdgesResponse\x129\n" +
 	"\aanswers\x18\x01 \x03(\v2\x1f.firebreak.region.v1.EdgeAnswerR\aanswers\x12!\n" +
-	"\fsilent_nodes\x18\x02 \x03(\tR\vsilentNodes\"\x12\n" +
-	"\x10ListEdgesRequest\"J\n" +
+	"\fsilent_nodes\x18\x02 \x03(\tR\vsilentNodes\"*\n" +
+	"\x10ListEdgesRequest\x12\x16\n" +
+	"\x06recent\x18( \x01(\bR\x06recent\"J\n" +
 	"\x11ListEdgesResponse\x125\n" +
 	"\x05edges\x18\x01 \x03(\v2\x1f.firebreak.region.v1.ListedEdgeR\x05edges\"P\n" +
 	"\n" +

@@ -5586,6 +5586,139 @@ func (x *RefusedClaim) GetDecided() bool {
 	return false
 }
 
+type ListNamesakesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNamesakesRequest) Reset() {
+	*x = ListNamesakesRequest{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNamesakesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNamesakesRequest) ProtoMessage() {}
+
+func (x *ListNamesakesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNamesakesRequest.ProtoReflect.Descriptor instead.
+func (*ListNamesakesRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{71}
+}
+
+type ListNamesakesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namesakes     []*Namesake            `protobuf:"bytes,1,rep,name=namesakes,proto3" json:"namesakes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNamesakesResponse) Reset() {
+	*x = ListNamesakesResponse{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNamesakesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNamesakesResponse) ProtoMessage() {}
+
+func (x *ListNamesakesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNamesakesResponse.ProtoReflect.Descriptor instead.
+func (*ListNamesakesResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *ListNamesakesResponse) GetNamesakes() []*Namesake {
+	if x != nil {
+		return x.Namesakes
+	}
+	return nil
+}
+
+// Namesake is the connection of an edge. Its process may have died since its last report.
+type Namesake struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Instance       *v1.Instance           `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	ReportedUnixMs int64                  `protobuf:"varint,2,opt,name=reported_unix_ms,json=reportedUnixMs,proto3" json:"reported_unix_ms,omitempty"` // the edge's clock in its last report
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Namesake) Reset() {
+	*x = Namesake{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Namesake) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Namesake) ProtoMessage() {}
+
+func (x *Namesake) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Namesake.ProtoReflect.Descriptor instead.
+func (*Namesake) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *Namesake) GetInstance() *v1.Instance {
+	if x != nil {
+		return x.Instance
+	}
+	return nil
+}
+
+func (x *Namesake) GetReportedUnixMs() int64 {
+	if x != nil {
+		return x.ReportedUnixMs
+	}
+	return 0
+}
+
 var File_firebreak_router_v1_router_proto protoreflect.FileDescriptor
 
 const file_firebreak_router_v1_router_proto_rawDesc = "" +
@@ -6038,15 +6171,20 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x05claim\x18\x01 \x01(\v2\x1a.firebreak.router.v1.RouteR\x05claim\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x122\n" +
 	"\x06holder\x18\x03 \x01(\v2\x1a.firebreak.router.v1.RouteR\x06holder\x12\x18\n" +
-	"\adecided\x18\x04 \x01(\bR\adecided*S\n" +
+	"\adecided\x18\x04 \x01(\bR\adecided\"\x16\n" +
+	"\x14ListNamesakesRequest\"T\n" +
+	"\x15ListNamesakesResponse\x12;\n" +
+	"\tnamesakes\x18\x01 \x03(\v2\x1d.firebreak.router.v1.NamesakeR\tnamesakes\"p\n" +
+	"\bNamesake\x12:\n" +
+	"\binstance\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.InstanceR\binstance\x12(\n" +
+	"\x10reported_unix_ms\x18\x02 \x01(\x03R\x0ereportedUnixMs*S\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x12POLICY_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"POLICY_ANY\x10\x01\x12\x0e\n" +
 	"\n" +
 	"POLICY_ALL\x10\x02\x12\x11\n" +
-	"\rPOLICY_QUORUM\x10\x032\xf1\n" +
-	"\n" +
+	"\rPOLICY_QUORUM\x10\x032\xd9\v\n" +
 	"\rRouterService\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.router.v1.LookupRequest\x1a#.firebreak.router.v1.LookupResponse\x12P\n" +
 	"\x05Query\x12!.firebreak.router.v1.QueryRequest\x1a\".firebreak.router.v1.QueryResponse0\x01\x12R\n" +
@@ -6063,7 +6201,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\vReleaseHold\x12'.firebreak.router.v1.ReleaseHoldRequest\x1a(.firebreak.router.v1.ReleaseHoldResponse\x12W\n" +
 	"\bDenyHold\x12$.firebreak.router.v1.DenyHoldRequest\x1a%.firebreak.router.v1.DenyHoldResponse\x12Z\n" +
 	"\tGetRoutes\x12%.firebreak.router.v1.GetRoutesRequest\x1a&.firebreak.router.v1.GetRoutesResponse\x12r\n" +
-	"\x11ExchangeAcmeEdges\x12-.firebreak.router.v1.ExchangeAcmeEdgesRequest\x1a..firebreak.router.v1.ExchangeAcmeEdgesResponseB\xdb\x01\n" +
+	"\x11ExchangeAcmeEdges\x12-.firebreak.router.v1.ExchangeAcmeEdgesRequest\x1a..firebreak.router.v1.ExchangeAcmeEdgesResponse\x12f\n" +
+	"\rListNamesakes\x12).firebreak.router.v1.ListNamesakesRequest\x1a*.firebreak.router.v1.ListNamesakesResponseB\xdb\x01\n" +
 	"\x17com.firebreak.router.v1B\vRouterProtoP\x01ZEgithub.com/firebreak-dev/firebreak/proto/firebreak/router/v1;routerv1\xa2\x02\x03FRX\xaa\x02\x13Firebreak.Router.V1\xca\x02\x13Firebreak\\Router\\V1\xe2\x02\x1fFirebreak\\Router\\V1\\GPBMetadata\xea\x02\x15Firebreak::Router::V1b\x06proto3"
 
 var (
@@ -6079,7 +6218,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                       // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),             // 1: firebreak.router.v1.LookupRequest
@@ -6153,143 +6292,150 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*RouteTable)(nil),                // 69: firebreak.router.v1.RouteTable
 	(*Route)(nil),                     // 70: firebreak.router.v1.Route
 	(*RefusedClaim)(nil),              // 71: firebreak.router.v1.RefusedClaim
-	nil,                               // 72: firebreak.router.v1.RegionList.RemovalsEntry
-	nil,                               // 73: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	nil,                               // 74: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),               // 75: firebreak.cluster.v1.Coverage
-	(*v11.Pool)(nil),                  // 76: firebreak.pool.v1.Pool
-	(*v1.Value)(nil),                  // 77: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                    // 78: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),                  // 79: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),               // 80: firebreak.cluster.v1.Instance
-	(*v12.Machine)(nil),               // 81: firebreak.region.v1.Machine
-	(*v12.MachineGone)(nil),           // 82: firebreak.region.v1.MachineGone
-	(*v13.RouteDecisions)(nil),        // 83: firebreak.global.v1.RouteDecisions
-	(*v1.Point)(nil),                  // 84: firebreak.cluster.v1.Point
-	(*v12.StatusResponse)(nil),        // 85: firebreak.region.v1.StatusResponse
-	(*v13.StatusResponse)(nil),        // 86: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),            // 87: firebreak.cluster.v1.Certificate
-	(*v12.MachineCount)(nil),          // 88: firebreak.region.v1.MachineCount
+	(*ListNamesakesRequest)(nil),      // 72: firebreak.router.v1.ListNamesakesRequest
+	(*ListNamesakesResponse)(nil),     // 73: firebreak.router.v1.ListNamesakesResponse
+	(*Namesake)(nil),                  // 74: firebreak.router.v1.Namesake
+	nil,                               // 75: firebreak.router.v1.RegionList.RemovalsEntry
+	nil,                               // 76: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                               // 77: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),               // 78: firebreak.cluster.v1.Coverage
+	(*v11.Pool)(nil),                  // 79: firebreak.pool.v1.Pool
+	(*v1.Value)(nil),                  // 80: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                    // 81: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),                  // 82: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),               // 83: firebreak.cluster.v1.Instance
+	(*v12.Machine)(nil),               // 84: firebreak.region.v1.Machine
+	(*v12.MachineGone)(nil),           // 85: firebreak.region.v1.MachineGone
+	(*v13.RouteDecisions)(nil),        // 86: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),                  // 87: firebreak.cluster.v1.Point
+	(*v12.StatusResponse)(nil),        // 88: firebreak.region.v1.StatusResponse
+	(*v13.StatusResponse)(nil),        // 89: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),            // 90: firebreak.cluster.v1.Certificate
+	(*v12.MachineCount)(nil),          // 91: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
-	5,  // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
-	3,  // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	75, // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	76, // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
-	77, // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	5,  // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
-	0,  // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	78, // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
-	7,  // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	75, // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	9,  // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	14, // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
-	11, // 12: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
-	12, // 13: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
-	13, // 14: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	10, // 15: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
-	69, // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
-	5,  // 17: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	79, // 18: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	18, // 19: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
-	19, // 20: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	80, // 21: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
-	16, // 22: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
-	17, // 23: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
-	15, // 24: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
-	39, // 25: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
-	5,  // 26: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	20, // 27: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
-	81, // 28: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	82, // 29: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	28, // 30: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	32, // 31: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	34, // 32: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	33, // 33: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	29, // 34: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	31, // 35: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	30, // 36: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	26, // 37: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	27, // 38: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	25, // 39: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	23, // 40: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
-	83, // 41: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	68, // 42: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	84, // 43: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	21, // 44: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
-	24, // 45: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
-	39, // 46: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	72, // 47: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
-	75, // 48: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	75, // 49: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	73, // 50: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	39, // 51: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	75, // 52: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	41, // 53: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	40, // 54: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
-	39, // 55: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	14, // 56: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	79, // 57: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	44, // 58: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	52, // 59: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	53, // 60: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	51, // 61: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	53, // 62: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
-	85, // 63: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	86, // 64: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	43, // 65: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	14, // 66: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	87, // 67: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	74, // 68: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	54, // 69: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	53, // 70: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	57, // 71: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	58, // 72: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	58, // 73: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	58, // 74: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	65, // 75: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
-	68, // 76: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	69, // 77: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	70, // 78: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	71, // 79: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	70, // 80: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	70, // 81: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	88, // 82: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,  // 83: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 84: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 85: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	8,  // 86: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
-	35, // 87: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	37, // 88: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	42, // 89: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	49, // 90: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	45, // 91: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	47, // 92: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	55, // 93: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	59, // 94: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	61, // 95: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	66, // 96: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	63, // 97: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
-	2,  // 98: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 99: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	21, // 100: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	21, // 101: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
-	36, // 102: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	38, // 103: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	43, // 104: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	50, // 105: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	46, // 106: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	48, // 107: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	56, // 108: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	60, // 109: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	62, // 110: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	67, // 111: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	64, // 112: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
-	98, // [98:113] is the sub-list for method output_type
-	83, // [83:98] is the sub-list for method input_type
-	83, // [83:83] is the sub-list for extension type_name
-	83, // [83:83] is the sub-list for extension extendee
-	0,  // [0:83] is the sub-list for field type_name
+	5,   // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
+	3,   // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
+	78,  // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	79,  // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
+	80,  // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	5,   // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
+	0,   // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
+	81,  // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	7,   // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
+	78,  // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	9,   // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
+	14,  // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
+	11,  // 12: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
+	12,  // 13: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
+	13,  // 14: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
+	10,  // 15: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
+	69,  // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	5,   // 17: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
+	82,  // 18: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	18,  // 19: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	19,  // 20: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	83,  // 21: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	16,  // 22: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
+	17,  // 23: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
+	15,  // 24: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
+	39,  // 25: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
+	5,   // 26: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	20,  // 27: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
+	84,  // 28: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	85,  // 29: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	28,  // 30: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	32,  // 31: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	34,  // 32: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	33,  // 33: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	29,  // 34: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	31,  // 35: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	30,  // 36: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	26,  // 37: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	27,  // 38: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	25,  // 39: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	23,  // 40: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
+	86,  // 41: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	68,  // 42: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	87,  // 43: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	21,  // 44: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
+	24,  // 45: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
+	39,  // 46: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	75,  // 47: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
+	78,  // 48: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	78,  // 49: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	76,  // 50: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	39,  // 51: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	78,  // 52: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	41,  // 53: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	40,  // 54: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
+	39,  // 55: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	14,  // 56: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	82,  // 57: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	44,  // 58: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	52,  // 59: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	53,  // 60: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	51,  // 61: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	53,  // 62: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
+	88,  // 63: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	89,  // 64: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	43,  // 65: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	14,  // 66: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	90,  // 67: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	77,  // 68: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	54,  // 69: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	53,  // 70: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	57,  // 71: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	58,  // 72: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	58,  // 73: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	58,  // 74: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	65,  // 75: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
+	68,  // 76: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	69,  // 77: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	70,  // 78: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	71,  // 79: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	70,  // 80: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	70,  // 81: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	74,  // 82: firebreak.router.v1.ListNamesakesResponse.namesakes:type_name -> firebreak.router.v1.Namesake
+	83,  // 83: firebreak.router.v1.Namesake.instance:type_name -> firebreak.cluster.v1.Instance
+	91,  // 84: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,   // 85: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,   // 86: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,   // 87: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	8,   // 88: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
+	35,  // 89: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	37,  // 90: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	42,  // 91: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	49,  // 92: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	45,  // 93: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	47,  // 94: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	55,  // 95: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	59,  // 96: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	61,  // 97: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	66,  // 98: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	63,  // 99: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
+	72,  // 100: firebreak.router.v1.RouterService.ListNamesakes:input_type -> firebreak.router.v1.ListNamesakesRequest
+	2,   // 101: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,   // 102: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	21,  // 103: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	21,  // 104: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
+	36,  // 105: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	38,  // 106: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	43,  // 107: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	50,  // 108: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	46,  // 109: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	48,  // 110: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	56,  // 111: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	60,  // 112: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	62,  // 113: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	67,  // 114: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	64,  // 115: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
+	73,  // 116: firebreak.router.v1.RouterService.ListNamesakes:output_type -> firebreak.router.v1.ListNamesakesResponse
+	101, // [101:117] is the sub-list for method output_type
+	85,  // [85:101] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -6338,7 +6484,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   74,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

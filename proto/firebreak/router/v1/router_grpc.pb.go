@@ -38,6 +38,7 @@ const (
 	RouterService_DenyHold_FullMethodName          = "/firebreak.router.v1.RouterService/DenyHold"
 	RouterService_GetRoutes_FullMethodName         = "/firebreak.router.v1.RouterService/GetRoutes"
 	RouterService_ExchangeAcmeEdges_FullMethodName = "/firebreak.router.v1.RouterService/ExchangeAcmeEdges"
+	RouterService_ListNamesakes_FullMethodName     = "/firebreak.router.v1.RouterService/ListNamesakes"
 )
 
 // RouterServiceClient is the client API for RouterService service.
@@ -91,6 +92,9 @@ type RouterServiceClient interface {
 	// ExchangeAcmeEdges notes that the calling edge gets certificates by ACME, and lists the other edges
 	// that have said so in the last two minutes.
 	ExchangeAcmeEdges(ctx context.Context, in *ExchangeAcmeEdgesRequest, opts ...grpc.CallOption) (*ExchangeAcmeEdgesResponse, error)
+	// ListNamesakes gives the edges at this router that have the caller's name and host key, including the
+	// caller. An edge asks it to find out whether it is a copy.
+	ListNamesakes(ctx context.Context, in *ListNamesakesRequest, opts ...grpc.CallOption) (*ListNamesakesResponse, error)
 }
 
 type routerServiceClient struct {
@@ -275,6 +279,16 @@ func (c *routerServiceClient) ExchangeAcmeEdges(ctx context.Context, in *Exchang
 	return out, nil
 }
 
+func (c *routerServiceClient) ListNamesakes(ctx context.Context, in *ListNamesakesRequest, opts ...grpc.CallOption) (*ListNamesakesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListNamesakesResponse)
+	err := c.cc.Invoke(ctx, RouterService_ListNamesakes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RouterServiceServer is the server API for RouterService service.
 // All implementations must embed UnimplementedRouterServiceServer
 // for forward compatibility.
@@ -326,6 +340,9 @@ type RouterServiceServer interface {
 	// ExchangeAcmeEdges notes that the calling edge gets certificates by ACME, and lists the other edges
 	// that have said so in the last two minutes.
 	ExchangeAcmeEdges(context.Context, *ExchangeAcmeEdgesRequest) (*ExchangeAcmeEdgesResponse, error)
+	// ListNamesakes gives the edges at this router that have the caller's name and host key, including the
+	// caller. An edge asks it to find out whether it is a copy.
+	ListNamesakes(context.Context, *ListNamesakesRequest) (*ListNamesakesResponse, error)
 	mustEmbedUnimplementedRouterServiceServer()
 }
 
@@ -380,6 +397,9 @@ func (UnimplementedRouterServiceServer) GetRoutes(context.Context, *GetRoutesReq
 }
 func (UnimplementedRouterServiceServer) ExchangeAcmeEdges(context.Context, *ExchangeAcmeEdgesRequest) (*ExchangeAcmeEdgesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExchangeAcmeEdges not implemented")
+}
+func (UnimplementedRouterServiceServer) ListNamesakes(context.Context, *ListNamesakesRequest) (*ListNamesakesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListNamesakes not implemented")
 }
 func (UnimplementedRouterServiceServer) mustEmbedUnimplementedRouterServiceServer() {}
 func (UnimplementedRouterServiceServer) testEmbeddedByValue()                       {}
@@ -636,6 +656,24 @@ func _RouterService_ExchangeAcmeEdges_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RouterService_ListNamesakes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListNamesakesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouterServiceServer).ListNamesakes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouterService_ListNamesakes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouterServiceServer).ListNamesakes(ctx, req.(*ListNamesakesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RouterService_ServiceDesc is the grpc.ServiceDesc for RouterService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -686,6 +724,10 @@ var RouterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ExchangeAcmeEdges",
 			Handler:    _RouterService_ExchangeAcmeEdges_Handler,
+		},
+		{
+			MethodName: "ListNamesakes",
+			Handler:    _RouterService_ListNamesakes_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -147,3 +147,23 @@ func TestStreamsAndQuestionsAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestARosterRepeatsOnlyARecentOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &Roster{Routers: func() []string { return nil }}
+		expectRecent := func(when string, want codes.Code) {
+			t.Helper()
+			if _, err := r.Recent(); status.Code(err) != want {
+				t.Errorf("%s: got %v, want %v", when, err, want)
+			}
+		}
+		expectRecent("at first", codes.NotFound)
+		r.remember(&regionv1.ListEdgesResponse{})
+		_, _ = r.List(t.Context())
+		expectRecent("after a list and a failure", codes.OK)
+		time.Sleep(recentFor + time.Second)
+		expectRecent("later", codes.NotFound)
+		_, _ = r.List(t.Context())
+		expectRecent("after a failure", codes.Unavailable)
+	})
+}

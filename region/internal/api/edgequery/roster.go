@@ -16,18 +16,51 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// routerTimeout limits how long silent routers delay a wait.
-const routerTimeout = 3 * time.Second
+const (
+	routerTimeout = 3 * time.Second
+	recentFor     = 30 * time.Second // long enough for the waits of one deploy
+)
 
-// Roster finds the edges that a region should have. Set all fields before the first call.
+var errNoRouter = status.Error(codes.Unavailable, "no router answers")
+
+// Roster finds the edges that a region should have. Set all exported fields before the first call.
+// Safe for concurrent use.
 type Roster struct {
 	Region  fleet.Region
 	Routers func() []string // their current addresses
 	Dial    func(address string) (*grpc.ClientConn, error)
+
+	mu     sync.Mutex
+	last   *regionv1.ListEdgesResponse // nil if no router has answered
+	lastAt time.Time
+}
+
+// Recent repeats a recent outcome of List, so that a short wait need not last until a router answers.
+func (r *Roster) Recent() (*regionv1.ListEdgesResponse, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case time.Since(r.lastAt) > recentFor:
+		return nil, status.Error(codes.NotFound, "no router was asked recently")
+	case r.last == nil:
+		return nil, errNoRouter
+	}
+	return r.last, nil
+}
+
+// remember stores an outcome of List. A failure replaces no recent list, because the caller may just have left early.
+func (r *Roster) remember(list *regionv1.ListEdgesResponse) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	hasRecentList := r.last != nil && time.Since(r.lastAt) <= recentFor
+	if list != nil || !hasRecentList {
+		r.last = list
+		r.lastAt = time.Now()
+	}
 }
 
 // List returns the region's edges according to the first router that answers.
-func (r Roster) List(ctx context.Context) (*regionv1.ListEdgesResponse, error) {
+func (r *Roster) List(ctx context.Context) (*regionv1.ListEdgesResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, routerTimeout)
 	defer cancel()
 	first := make(chan *routerv1.FleetResponse, 1)
@@ -45,7 +78,8 @@ func (r Roster) List(ctx context.Context) (*regionv1.ListEdgesResponse, error) {
 	}
 	asked.Wait()
 	if len(first) == 0 {
-		return nil, status.Error(codes.Unavailable, "no router answers")
+		r.remember(nil)
+		return nil, errNoRouter
 	}
 	out := &regionv1.ListEdgesResponse{}
 	for _, p := range (<-first).GetProcesses() {
@@ -56,10 +90,11 @@ func (r Roster) List(ctx context.Context) (*regionv1.ListEdgesResponse, error) {
 			})
 		}
 	}
+	r.remember(out)
 	return out, nil
 }
 
-func (r Roster) ask(ctx context.Context, address string) (*routerv1.FleetResponse, error) {
+func (r *Roster) ask(ctx context.Context, address string) (*routerv1.FleetResponse, error) {
 	conn, err := r.Dial(address)
 	if err != nil {
 		return nil, err

@@ -81,7 +81,7 @@ type Server struct {
 	Recovery   Recovery
 	Tables     TableRestorer
 	Edges      *edgequery.Relay
-	Roster     edgequery.Roster
+	Roster     *edgequery.Roster
 
 	// Coverage tells how current this node's answers are.
 	Coverage func() *clusterv1.Coverage

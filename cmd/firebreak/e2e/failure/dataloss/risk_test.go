@@ -50,8 +50,9 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	node.rewrite("region.toml", `(?m)^dir *= .*checkpoints"`,
 		strings.Replace(setting(all[risk.LocalCheckpoints].Remedy), "s3://BUCKET/iad", bucket.Address, 1))
 	node.Start(t, "region")
-	edge.rewrite("edge.toml", `\A`, strings.Replace(setting(all[risk.NoHome].Remedy), "REGION", "iad", 1)+"\n")
-	edge.Start(t, "edge")
+	create := regexp.MustCompile(`firebreak token create[^']*`).FindString(all[risk.NoHome].Remedy)
+	edge.Stop("edge")
+	edge.setUp(f.printed(f.shell(strings.Replace(create, "REGION", "iad", 1)), "join")...)
 	f.awaitRisks()
 
 	// This edge does not probe, so nothing connects to the public address.

@@ -219,23 +219,60 @@ func TestTheOriginalKeepsOrRegainsItsNameFromACopyWithItsMachineID(t *testing.T)
 }
 
 // On loopback all TCP connections come from one address, so router/monitor/health tests the addresses.
-func TestARouterOrEdgeThatRunsTwiceRaisesAnAlarmWhoseRemedyWorks(t *testing.T) {
+func TestARouterThatRunsTwiceRaisesAnAlarmWhoseRemedyWorks(t *testing.T) {
 	f := newFleet(t)
 	f.original(f.tokenFor("region"), "region", "w1")
-	twins := map[*disk]*disk{}
-	for _, role := range []string{"edge", "router"} {
-		original := f.original(f.tokenFor(role), role, role+"-1")
-		twin := original.copyTo(role+"-twin", original.machineID)
-		harness.Check(t, os.Remove(twin.Path("tls/"+role+".machine.json"))) // so only the fleet can notice the copy
-		twin.Start(t, role)
-		twins[original] = twin
-	}
-	for original, twin := range twins {
-		original.exits(exit.Usage, "leave", "--copy-of", "another")
-		twin.exits(0, f.printed(original.process, "leave", alarm.NameDuplicate)...)
-		original.exits(0, "join")
-	}
+	original := f.original(f.tokenFor("router"), "router", "router-1")
+	twin := original.copyTo("router-twin", original.machineID)
+	harness.Check(t, os.Remove(twin.Path("tls/router.machine.json"))) // so only the fleet can notice the copy
+	twin.Start(t, "router")
+	original.exits(exit.Usage, "leave", "--copy-of", "another")
+	twin.exits(0, f.printed(original.process, "leave", alarm.NameDuplicate)...)
+	original.exits(0, "join")
+	f.settled(4)
+}
+
+func TestACopyOfARunningEdgeExitsAndJoinsAsANewHost(t *testing.T) {
+	f := newFleet(t)
+	f.original(f.tokenFor("region"), "region", "w1")
+	token := f.tokenFor("edge")
+	original := f.original(token, "edge", "e1")
+	twin := original.copyTo("twin", original.machineID)
+	twin.refusesToStart("edge", "the original runs at ")
+	twin.refusesToStart("edge", "the original runs at ")
+	twin.Join(t, token)
+	twin.exits(0, "join")
+	original.exits(0, "join")
 	f.settled(5)
+}
+
+func TestAnEdgeWithAnotherHomeThanItsCertificateExitsUntilItJoinsAgain(t *testing.T) {
+	f := newFleet(t)
+	f.original(f.tokenFor("region"), "region", "w1")
+	edge := f.original(f.Operator.Token(t, "--role", "edge", "--region", "ams"), "edge", "e1")
+	hasHome := func(home string) {
+		t.Helper()
+		f.shows("e1 has the home "+home, func(got *routerv1.FleetResponse) bool {
+			return slices.ContainsFunc(got.GetProcesses(), func(p *routerv1.Process) bool { return p.GetEdgeReport().GetPlace().GetHome() == home })
+		})
+	}
+	edge.Stop("edge")
+	file := edge.Read("edge.toml")
+	edge.Write(t, "edge.toml", strings.Replace(file, `home = "ams"`, `home = "iad"`, 1))
+	p := edge.launch("edge")
+	if code := p.Wait(harness.Patience); code != exit.Config || !strings.Contains(p.Tail(), "token create --role edge --region iad") {
+		t.Fatalf("the edge exits with %d:%s", code, p.Tail())
+	}
+	edge.Join(t, f.Operator.Token(t, "--role", "edge", "--region", "iad"))
+	hasHome("iad")
+
+	edge.Stop("edge")
+	edge.Write(t, "edge.toml", strings.Replace(file, `home = "ams"`, "", 1))
+	edge.Start(t, "edge")
+	if r := edge.Try(t, "join", "--dir", edge.Dir); r.Code != 0 || !strings.Contains(r.Out, "with the home iad") {
+		t.Errorf("without the key: %v", r)
+	}
+	hasHome("iad")
 }
 
 func TestACopyOfARouterGivesWayWhenTheOriginalReturns(t *testing.T) {
