@@ -17,7 +17,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/applookup"
@@ -62,8 +61,7 @@ func (r *Router) assemble() {
 	})
 	r.monitor = r.newMonitor()
 	r.follower = r.newFollower()
-	r.canarySaver = r.canaries.OpenFile(r.lastGoodFile(canariesName, "cannot save the list of canaries (proxies that try changes first)"))
-	r.holdSaver = r.canaries.OpenHoldsFile(r.lastGoodFile(holdsName, "cannot save the changes that are held back from proxies"))
+	r.holdSaver = r.canaries.OpenFile(r.lastGoodFile(holdsName, "cannot save the changes that are held back from proxies"))
 	r.decisionSaver = r.decisions.OpenFile(r.lastGoodFile(decisionsName, "cannot save the decisions about routes"), cfg.Fleet, cfg.Logger)
 }
 
@@ -84,21 +82,25 @@ func (r *Router) assembleDirectory() {
 // the monotonic clock.
 func (r *Router) assembleHub(start time.Time) {
 	cfg := r.cfg
-	reschedule := make(chan struct{}, 1)
+	switches := func() hub.Switches {
+		control := r.control.State().Switches
+		return hub.Switches{NoCanary: cfg.NoCanary || r.control.NoCanary(), DeniedApps: control.DenyApp}
+	}
 	r.hub = hub.New(hub.Config{
-		Directory: r.directory.ForHub(), Now: r.now, NoCanary: cfg.NoCanary, Report: canarykeeper.Reporter(cfg.Logger, r.metrics.falls),
-		Feed:       func(region fleet.Region) *hub.Feed { return r.watches.Feed(region) },
-		Reschedule: func() { wakeup.Send(reschedule) },
-		DeniedApps: func() []string { return r.control.State().Switches.DenyApp },
-		NewLock:    func() hub.Locker { return new(sync.Mutex) },
+		Directory: r.directory.ForHub(), Now: r.now, Switches: switches,
+		Feed: func(region fleet.Region) *hub.Feed { return r.watches.Feed(region) },
+		Fell: func(proxy string) {
+			r.metrics.falls.Inc()
+			cfg.Logger.Info("a proxy has vanished or failed its check while it tried new rows", "client", proxy)
+		},
+		NewLock: func() hub.Locker { return new(sync.Mutex) },
 	})
-	r.hub.Advance(r.control.NoCanary())
 	r.canaries = canarykeeper.NewKeeper(canarykeeper.Config{
-		Node: cfg.Node, Hub: r.hub, Start: start, Off: r.control.NoCanary, Reschedule: reschedule, Logger: cfg.Logger,
+		Node: cfg.Node, Hub: r.hub, Start: start, Off: func() bool { return switches().NoCanary }, Logger: cfg.Logger,
 		ObserveWaits: func(waits []history.Wait) { r.changes.ObserveWaits(waits) },
 	})
 	r.clients = clientwatch.NewServer(clientwatch.Config{
-		Node: cfg.Node, Hub: r.hub, Transit: &r.transit, Decisions: &r.decisions, Metrics: r.metrics.clients,
+		Node: cfg.Node, Hub: r.hub, Now: r.now, Transit: &r.transit, Decisions: &r.decisions, Metrics: r.metrics.clients,
 		OnDeparted: func(last *routerv1.EdgeReport, saidGoodbye bool) { r.monitor.Departed(last, saidGoodbye) },
 	})
 }
@@ -129,7 +131,7 @@ func (r *Router) newMonitor() *fleetstatus.Monitor {
 	return fleetstatus.NewMonitor(fleetstatus.Config{
 		Node: cfg.Node, Address: r.grpcAddress, Data: cfg.Data, Globals: cfg.globals, Routers: cfg.Routers,
 		Network: cfg.Network, Identity: cfg.Identity, Directory: r.directory, Regions: r.regions, Changes: r.changes,
-		Ask: r.askProcess, EdgeReports: r.clients.Reports, OnView: r.canaries.NoteMovedProxies, Logger: cfg.Logger,
+		Ask: r.askProcess, EdgeReports: r.clients.Reports, OnView: r.canaries.NoteRouters, Logger: cfg.Logger,
 		Self: func() *routerv1.StatusResponse { return r.status.Status() },
 	})
 }

@@ -15,7 +15,6 @@ const LastMachines = "machines.last-good"
 
 // Other files in the data directory.
 const (
-	canariesName  = "canaries.json"        // which canaries watch which apps
 	holdsName     = "holds.json"           // the changes that are held back from proxies, or denied
 	decisionsName = "route-decisions.json" // the operators' decisions about routes
 )

@@ -45,12 +45,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 				Name: "firebreak_router_interests", Help: "Apps that the router watches in a region."}, []string{"region"}),
 			BadRows: counters("firebreak_router_watch_refused_total", "Malformed watch messages from a region that were dropped.", "region"),
 			Streams: counters("firebreak_router_watch_streams_total", "Watch streams opened to a region.", "region"),
-			Resumes: counters("firebreak_router_watch_resumes_total", "App watches that reconnecting clients tried to resume, by region and result: held (resumed) or lost (sent again in full).", "region", "result"),
 		},
 		clients: clientwatch.Metrics{
 			Watches: f.NewGauge(prometheus.GaugeOpts{
-				Name: "firebreak_router_watches", Help: "Open watches of clients. The two streams of a proxy with a home count as one."}),
-			Positions: counters("firebreak_router_watch_positions_total", "Positions that reconnecting clients sent to resume their watches, by result: read (accepted) or refused.", "result"),
+				Name: "firebreak_router_watches", Help: "Open watches of clients."}),
 			Transit: f.NewHistogramVec(prometheus.HistogramOpts{
 				Name: "firebreak_router_transit_seconds", Help: "Time from a worker's commit of a machine change until a proxy uses it, by region and tier: region, router, edge or total.",
 				Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),

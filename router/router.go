@@ -79,7 +79,7 @@ type Router struct {
 	status     *ownstatus.Describer
 
 	// The watchdog does not watch the savers: a hung disk delays no answer.
-	directorySaver, machineSaver, canarySaver, holdSaver, decisionSaver *statefile.Saver
+	directorySaver, machineSaver, holdSaver, decisionSaver *statefile.Saver
 
 	// Listeners.
 	server   *rpc.Server
@@ -193,7 +193,6 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.follower.Run(ctx) })
 	g.Go(func() error { return r.directorySaver.Run(ctx) })
 	g.Go(func() error { return r.machineSaver.Run(ctx) })
-	g.Go(func() error { return r.canarySaver.Run(ctx) })
 	g.Go(func() error { return r.holdSaver.Run(ctx) })
 	g.Go(func() error { return r.decisionSaver.Run(ctx) })
 	g.Go(func() error { return r.watches.Run(ctx) })
@@ -207,7 +206,6 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.monitor.SaveRoster(ctx) })
 	g.Go(func() error { return r.monitor.WatchCoverage(ctx) })
 	g.Go(func() error { return r.monitor.WatchSpills(ctx) })
-	g.Go(func() error { return r.canaries.RecordWaits(ctx) })
 	g.Go(func() error { return r.changes.Run(ctx) })
 	if r.http != nil {
 		g.Go(func() error { return r.http.Run(ctx) })

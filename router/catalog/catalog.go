@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,26 +15,28 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/catalog/trial"
 )
 
 // Client is a catalog. Safe for concurrent use.
 type Client struct {
 	// Set by New, then constant.
-	cfg            Config
-	narrowed       bool // the caller has set Config.Routes without AllApps
-	metrics        *metrics
-	table          *table
-	identity       *identity.Source     // nil if Config.TLS was given
-	revoked        *revocation.Follower // likewise
-	joined         *joinDir             // nil without Config.JoinDir
-	wanted         *wanted
-	file           *statefile.Writer // of the last-good file
-	routesFile     *statefile.Writer
-	departuresFile *statefile.Writer
-	reported       chan struct{} // of size 1: report has changed
+	cfg        Config
+	narrowed   bool // the caller has set Config.Routes without AllApps
+	metrics    *metrics
+	table      *table
+	identity   *identity.Source     // nil if Config.TLS was given
+	revoked    *revocation.Follower // likewise
+	joined     *joinDir             // nil without Config.JoinDir
+	wanted     *wanted
+	file       *statefile.Writer // of the last-good file
+	routesFile *statefile.Writer
+	marksFile  *statefile.Writer
+	reported   chan struct{} // of size 1: report has changed
 
-	pauses   atomic.Uint64 // rises when SetChecking changes the state; odd while Config.Alive tests nothing
-	checking chan struct{} // of size 1: full during a call of Config.Alive, which may outlast its connection
+	pauses atomic.Uint64      // rises when SetChecking changes the state; odd while Config.Alive tests nothing
+	paused chan struct{}      // of size 1: pauses has changed
+	calls  chan func(*driver) // see Client.do
 
 	home          homeLink
 	probes        probeLink
@@ -45,6 +48,7 @@ type Client struct {
 
 	// Used by Run, and by New before it.
 	core       *core.Core
+	journal    journal
 	staleSince time.Time // when the content was last current; zero while it is
 	answered   bool      // a router has sent a message to this process, or the catalog was direct
 }
@@ -77,18 +81,21 @@ func New(cfg Config) (*Client, error) {
 	cfg = cfg.withDefaults()
 	c := &Client{
 		cfg: cfg, narrowed: narrowed, metrics: newMetrics(cfg.Metrics), table: newTable(), identity: source, joined: joined,
-		wanted: newWanted(), reported: make(chan struct{}, 1), checking: make(chan struct{}, 1),
+		wanted: newWanted(), reported: make(chan struct{}, 1), paused: make(chan struct{}, 1), calls: make(chan func(*driver)),
 		core: core.New(cfg.Locality), staleSince: time.Now(),
 	}
 	if source != nil {
 		c.revoked = revocation.Open(revocation.Config{Identity: source, Dir: cfg.Dir, Logger: cfg.Logger})
 	}
-	c.file = &statefile.Writer{Write: c.stateFile(LastGood).Write}
+	c.file = &statefile.Writer{Write: func(data []byte) bool {
+		c.journal.sync()
+		return c.stateFile(LastGood).Write(data)
+	}}
 	c.routesFile = &statefile.Writer{Write: writeChanges(c.stateFile(routesFile))}
-	c.departuresFile = &statefile.Writer{Write: writeChanges(c.stateFile(departuresFile))}
+	c.marksFile = &statefile.Writer{Write: writeChanges(c.stateFile(marksFile))}
 	c.core.KeepMetadata = cfg.Metadata
 	c.core.Place = c.place()
-	c.core.AliveWithin = cfg.AliveWithin
+	c.core.TryRows(trial.Config{Checks: cfg.Alive != nil && !cfg.NoCanary, Within: cfg.AliveWithin, Random: rand.N[time.Duration]})
 	if cfg.Home != "" {
 		c.openHome(verifyNodes(cfg.HomeTLS, cfg.Home))
 	}
@@ -149,6 +156,7 @@ func (c *Client) Changed() <-chan struct{} { return *c.changed.Load() }
 
 // install makes the apps that changed visible to Lookup.
 func (c *Client) install() {
+	c.writeJournal()
 	c.stepProbes()
 	ready := c.core.Ready()
 	routes := c.core.Routes(time.Now())

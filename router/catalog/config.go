@@ -27,15 +27,14 @@ type Config struct {
 	Home string
 
 	// Dir is the directory of the last-good file, from which a proxy starts while no router answers.
-	// Empty means none.
+	// The proxy also notes there which rows have killed it. Empty means none.
 	Dir string
 
 	// Alive checks that the proxy works with everything that Lookup shows, for example by one
-	// request through itself. It must not depend on a machine that answers. It is called
-	// after changes for which this proxy is the canary, again a second later if they are of its
-	// home, and every 10 s, one call at a time. See AppsOnTrial.
-	// If it hangs or fails, the change does not go to the other proxies. A late return still
-	// counts, so ctx ends only with the connection. With nil the proxy is no canary.
+	// request through itself. It must not depend on a machine that answers. It is called after each
+	// new row at home or on trial, again a second later, and every 10 s, one call at a time. See
+	// AppsOnTrial. If it hangs or fails, those rows do not go abroad, and this proxy withholds them. A
+	// late return still counts, so ctx ends only with Run. With nil the proxy is no canary.
 	Alive func(ctx context.Context) error
 
 	// Logger gets the catalog's log, such as why it has lost a router. Nil discards it.
@@ -81,8 +80,13 @@ type Config struct {
 	// HomeTLS replaces TLS for the nodes of Home. Set it if TLS verifies peers itself, and accepts only routers.
 	HomeTLS *tls.Config
 
-	AliveWithin time.Duration // usual limit of a round trip and Alive; quicker proxies get changes first; zero means 250 ms, and 5 s is the most
-	NoCanary    bool          // never get a change first: for programs that are no proxies
+	AliveWithin time.Duration // usual limit of Alive; zero means 250 ms, and 5 s is the most
+	NoCanary    bool          // never try a row: for programs that are no proxies
+
+	// OnHang is called once Alive has hung in a trial for 10 s, or for six times AliveWithin if that is
+	// longer. By then the catalog withholds the rows. Nil logs all stacks and exits with 70, so that the
+	// supervisor starts the proxy again.
+	OnHang func()
 
 	// Loaded is for a proxy that does not route by Lookup, but loads a copy. It returns nil if that copy has an
 	// app's machines and routes in Home as the catalog shows them now, and else the reason. It must return within
@@ -130,6 +134,10 @@ func (c Config) validate() error {
 
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.AliveWithin = cmp.Or(c.AliveWithin, defaultAliveWithin)
+	if c.OnHang == nil {
+		c.OnHang = exitAfterHang
+	}
 	c.AllApps = c.AllApps || c.Routes // core.Core.Narrow limits the list
 	if c.Fleet == "" {
 		c.Fleet = fleetOf(c.TLS)

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,13 +19,12 @@ type homeLink struct {
 	watcher *homewatch.Watcher
 	events  chan []core.NodeEvent // of size 1: further events gather in the watcher
 	relist  chan struct{}         // of size 1: the regions have changed, so the home may have its first gateway
-	ticker  *time.Ticker
+	restart chan struct{}         // of size 1: the node must list its machines anew
 
 	direct, settled, unready atomic.Bool
 }
 
-// Direct reports whether the catalog takes the changes of its home without a canary: no router answers,
-// or its verdict on a change has not come in time.
+// Direct reports whether the catalog hears only a node of its home, because no router answers.
 func (c *Client) Direct() bool { return c.home.direct.Load() }
 
 // HomeUnreachable reports whether the catalog has tried all known nodes of its home, and none answers.
@@ -34,7 +32,7 @@ func (c *Client) Direct() bool { return c.home.direct.Load() }
 func (c *Client) HomeUnreachable() bool { return c.home.watcher != nil && c.home.watcher.Lost() }
 
 // HomeUnready reports whether the only nodes of its home that the catalog reaches are not ready. A
-// router is then the source of the home's machines.
+// router that sees the home is then the source of its machines.
 func (c *Client) HomeUnready() bool { return c.home.unready.Load() }
 
 // HomeNodes returns the known gRPC addresses of the home's nodes, or none without a home.
@@ -54,11 +52,11 @@ func (c *Client) openHome(nodes *tls.Config) {
 	cfg := c.cfg
 	c.home.events = make(chan []core.NodeEvent, 1)
 	c.home.relist = make(chan struct{}, 1)
-	c.home.ticker = time.NewTicker(core.TickEvery)
+	c.home.restart = make(chan struct{}, 1)
 	c.home.watcher = &homewatch.Watcher{
 		Book: homewatch.OpenBook(cfg.Dir, cfg.Home, cfg.HomeNodes, cfg.Logger), Client: cfg.Client, Logger: cfg.Logger,
 		TLS: nodes, Dial: dial, Guard: cfg.Guard,
-		AllApps: cfg.AllApps, Apps: c.wanted.all, AppsChanged: c.wanted.changedForHome, Events: c.home.events,
+		AllApps: cfg.AllApps, Apps: c.wanted.all, AppsChanged: c.wanted.changedForHome, Events: c.home.events, Relist: c.home.restart,
 	}
 	if !cfg.NoCanary { // otherwise it is no proxy
 		c.home.watcher.Answer = c.answer
@@ -74,27 +72,8 @@ func (c *Client) limitOpening(ctx context.Context) (context.Context, context.Can
 	return context.WithTimeout(ctx, pingTimeout)
 }
 
-// watchHome serves WatchHome until it or ctx ends.
-func (c *Client) watchHome(ctx context.Context, addr string, p pipe) error {
-	l, err := c.openLink(ctx, addr, routerv1.RouterServiceClient.WatchHome)
-	if err != nil {
-		return err
-	}
-	defer l.close()
-	// Without a goodbye, the router would take the closed connection for a crash of the canary.
-	return l.run(ctx, p, func() bool { return true })
-}
-
-// stepHome processes a message of WatchHome.
-func (c *Client) stepHome(r *requester, msg *routerv1.WatchResponse, now time.Time) {
-	c.metrics.messages.Inc()
-	if r.acceptsAtHome(msg) {
-		c.core.StepHome(msg, now)
-	}
-}
-
 // followGateways regularly asks a router for the gateways of the home, until ctx ends.
-func (c *Client) followGateways(ctx context.Context, router routerv1.RouterServiceClient) error {
+func (c *Client) followGateways(ctx context.Context, router routerv1.RouterServiceClient) {
 	for soon := 250 * time.Millisecond; ; soon = min(2*soon, listEvery) {
 		call, cancel := context.WithTimeout(ctx, listTime)
 		resp, _ := router.ListRegions(call, &routerv1.ListRegionsRequest{}) // a failure is like an empty list
@@ -107,7 +86,7 @@ func (c *Client) followGateways(ctx context.Context, router routerv1.RouterServi
 		case <-time.After(pause - rand.N(pause/2)): // proxies that connected together do not ask together
 		case <-c.home.relist:
 		case <-ctx.Done():
-			return ctx.Err()
+			return
 		}
 	}
 }
@@ -125,11 +104,11 @@ func (c *Client) learnHome(list []*routerv1.RegionInfo) bool {
 }
 
 // ticks returns the channel of the core's ticks, or nil while it needs none.
-func (c *Client) ticks() <-chan time.Time {
-	if !c.core.NeedsTick() {
+func (d *driver) ticks() <-chan time.Time {
+	if !d.core.NeedsTick() {
 		return nil
 	}
-	return c.home.ticker.C
+	return d.ticker.C
 }
 
 // stepNode processes events of the home, and those that wait behind them. It reports whether one has a machine that fails.
@@ -138,7 +117,7 @@ func (c *Client) stepNode(events []core.NodeEvent) (fails bool) {
 		events = append(events, <-c.home.events...)
 	}
 	for _, e := range events {
-		c.core.StepNode(e, time.Now())
+		c.core.Home.StepNode(e, time.Now())
 		fails = fails || e.Kind == core.NodeChange && slices.ContainsFunc(e.Rows, isFailing)
 	}
 	return fails
@@ -150,61 +129,18 @@ func isFailing(row core.NodeRow) bool {
 
 // showHome updates the results of Direct, HomeUnready and Settled.
 func (c *Client) showHome() {
-	c.home.unready.Store(c.core.Fallback() == core.NoReadyNode)
-	c.home.settled.Store(c.core.Settled())
-	direct := c.core.Direct()
+	c.home.unready.Store(c.core.Home.Fallback() == core.NoReadyNode)
+	c.home.settled.Store(c.core.Home.Settled())
+	direct := c.core.Home.Direct()
 	if c.home.direct.Swap(direct) == direct {
 		return
 	}
 	if direct {
 		c.answered = true
 		c.metrics.direct.Set(1)
-		c.cfg.Logger.Warn("no router judges the home region's changes in time: following its nodes directly, without a canary", "region", c.cfg.Home)
+		c.cfg.Logger.Warn("no router answers: only the home region's machines are current", "region", c.cfg.Home)
 	} else {
 		c.metrics.direct.Set(0)
-		c.cfg.Logger.Info("no longer following the home region's nodes directly", "region", c.cfg.Home)
 	}
 	c.notify()
-}
-
-// driveAlone owns the core while no router has a stream, until stop returns. stop may be called again.
-func (c *Client) driveAlone(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	if c.home.watcher != nil || c.cfg.ProbeMachines {
-		running.Go(func() { c.driveHome(ctx) })
-	}
-	return func() {
-		cancel()
-		running.Wait()
-	}
-}
-
-// driveHome is drive without a router.
-func (c *Client) driveHome(ctx context.Context) {
-	save := time.NewTimer(saveEvery)
-	defer save.Stop()
-	checks := newChecker(c, save)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case e := <-c.home.events:
-			c.stepNode(e)
-		case <-c.ticks():
-			c.core.Tick(time.Now())
-		case result := <-c.probes.results:
-			c.probed(result)
-		case <-c.probes.due():
-		case err := <-checks.done:
-			checks.finish(err)
-		case <-save.C:
-			checks.save()
-		}
-		c.install()
-		checks.installed(false)
-		if batch, asked := c.core.BeginCheck(); asked {
-			checks.start(ctx, batch)
-		}
-	}
 }

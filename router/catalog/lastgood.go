@@ -13,8 +13,8 @@ import (
 // LastGood is the name of the last-good file in Config.Dir.
 const LastGood = "catalog.last-good"
 
-// departuresFile is in Config.Dir. It says which machines have ended, moved or lost their address.
-const departuresFile = "catalog.departures"
+// marksFile is in Config.Dir. It says how far the catalog has followed each worker.
+const marksFile = "catalog.marks"
 
 const (
 	saveEvery    = 2 * time.Second // shortest time between two writes; longer for a large catalog
@@ -22,13 +22,20 @@ const (
 	maxFileBytes = 2 << 30
 )
 
-// load reads the last-good file. If the file cannot be used, it logs the reason and leaves
-// the file until the next save replaces it.
+// load reads the files in Config.Dir, and shows their machines.
 func (c *Client) load() {
 	if c.cfg.Dir == "" {
 		return
 	}
-	c.loadDepartures()
+	c.loadMarks()
+	c.loadLastGood()
+	c.openJournal()
+	c.install()
+}
+
+// loadLastGood reads the last-good file. If the file cannot be used, it logs the reason and leaves
+// the file until the next save replaces it.
+func (c *Client) loadLastGood() {
 	path := filepath.Join(c.cfg.Dir, LastGood)
 	data, err := statefile.Read(path, maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -38,19 +45,18 @@ func (c *Client) load() {
 		var current time.Time
 		if current, err = c.core.Load(data, c.cfg.Fleet, time.Now()); err == nil {
 			c.setStale(current)
-			c.install()
-			c.cfg.Logger.Info("starting from the last-good file (saved routes)", "path", path, "age", time.Since(current), "apps", c.table.len())
+			c.cfg.Logger.Info("starting from the last-good file (saved routes)", "path", path, "age", time.Since(current), "apps", len(c.core.Apps()))
 			return
 		}
 	}
 	c.cfg.Logger.Error("cannot use the last-good file (saved routes): starting without it", "path", path, "err", err)
 }
 
-func (c *Client) loadDepartures() {
-	path := filepath.Join(c.cfg.Dir, departuresFile)
+func (c *Client) loadMarks() {
+	path := filepath.Join(c.cfg.Dir, marksFile)
 	data, err := statefile.Read(path, maxFileBytes)
 	if err == nil {
-		err = c.core.LoadDepartures(data)
+		err = c.core.LoadMarks(data)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		c.cfg.Logger.Warn("cannot read which machines have ended or moved: starting without that", "path", path, "err", err)
@@ -58,12 +64,34 @@ func (c *Client) loadDepartures() {
 }
 
 // content is what a catalog saves. A nil field is not written.
-type content struct{ machines, routes, departures []byte }
+type content struct{ machines, routes, marks []byte }
 
-func (c content) size() int { return len(c.machines) + len(c.routes) }
+func (c content) size() int { return len(c.machines) + len(c.routes) + len(c.marks) }
+
+// saver decides when the files are written. Only drive uses it.
+type saver struct {
+	timer      *time.Timer
+	saved      Cursor    // the changes that the last save has
+	freshUntil time.Time // without a further change, no save is needed before
+}
+
+// save writes the files if they are due. The time until the next save grows with its cost and size.
+func (s *saver) save(c *Client) {
+	begun := time.Now()
+	if c.changes.last() == s.saved && begun.Before(s.freshUntil) {
+		s.timer.Reset(saveEvery)
+		return
+	}
+	data := c.encode()
+	size := time.Duration(data.size())
+	s.saved = c.changes.last()
+	s.freshUntil = time.Now().Add(size * time.Second / idleSaveRate)
+	s.timer.Reset(max(statefile.Pause(saveEvery, time.Since(begun)), size*time.Second/statefile.LargeRate))
+	c.save(data)
+}
 
 func (c *Client) save(data content) {
-	c.departuresFile.Offer(data.departures)
+	c.marksFile.Offer(data.marks)
 	c.routesFile.Offer(data.routes)
 	c.file.Offer(data.machines)
 }
@@ -72,13 +100,14 @@ func (c *Client) encode() content {
 	if c.cfg.Dir == "" || !c.answered {
 		return content{} // there is no directory, or the file on disk is better than what is known
 	}
+	c.writeJournal()
 	current := c.staleSince
 	if current.IsZero() {
 		current = time.Now()
 	}
 	return content{
 		machines: c.core.Append(nil, c.cfg.Fleet, current), routes: c.core.EncodeRoutes(c.cfg.Fleet),
-		departures: c.core.EncodeDepartures(),
+		marks: c.core.EncodeMarks(),
 	}
 }
 

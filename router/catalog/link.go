@@ -49,9 +49,6 @@ func dial(addr string, cfg *tls.Config) (*grpc.ClientConn, error) {
 
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
 
-// watchMethod is Watch or WatchHome.
-type watchMethod func(routerv1.RouterServiceClient, context.Context, ...grpc.CallOption) (watchStream, error)
-
 // pipe carries the messages of one stream between its link and drive. The zero pipe carries none.
 type pipe struct {
 	requests chan []*routerv1.WatchRequest
@@ -126,7 +123,7 @@ type link struct {
 }
 
 // openLink returns a link that outlives ctx, so that it can say goodbye. The caller closes it.
-func (c *Client) openLink(ctx context.Context, addr string, method watchMethod) (*link, error) {
+func (c *Client) openLink(ctx context.Context, addr string) (*link, error) {
 	conn, err := dial(addr, c.cfg.TLS)
 	if err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
@@ -134,7 +131,7 @@ func (c *Client) openLink(ctx context.Context, addr string, method watchMethod) 
 	l := &link{conn: conn, release: func() {}}
 	l.streamCtx, l.endStream = context.WithCancel(context.WithoutCancel(ctx))
 	opened := context.AfterFunc(ctx, l.endStream)
-	l.stream, err = method(routerv1.NewRouterServiceClient(conn), l.streamCtx)
+	l.stream, err = routerv1.NewRouterServiceClient(conn).Watch(l.streamCtx)
 	opened()
 	if err != nil {
 		l.close()

@@ -33,13 +33,13 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_catalog_spilling_apps", Help: "Apps of this proxy's home region that send traffic to other regions.",
 		}),
 		direct: f.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_catalog_direct", Help: "1 while this proxy takes the changes of its home region without a canary, because no router judges them in time.",
+			Name: "firebreak_catalog_direct", Help: "1 while this proxy hears only a node of its home region, because no router answers.",
 		}),
 		saves: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file (routes saved for restarts), by result.",
 		}, []string{"result"}),
 		checks: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_catalog_checks_total", Help: "Self-checks that this proxy ran for a router after trying changes first (as the canary), by result.",
+			Name: "firebreak_catalog_checks_total", Help: "Self-checks that this proxy ran, as after each new row that it tries, by result.",
 		}, []string{"result"}),
 		probes: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_probes_total", Help: "Connections with which this proxy's host tried a port, by result.",

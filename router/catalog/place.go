@@ -9,7 +9,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
-	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
@@ -33,7 +32,7 @@ func (c *Client) place() endpoint.Place {
 	host, _ := os.Hostname() // without it, the proxy's own name still counts
 	host, _, _ = strings.Cut(strings.ToValidUTF8(host, ""), ".")
 	p.Hosts = slices.Compact([]string{host, c.cfg.Client})
-	routers, _ := network.Addresses(c.cfg.RouterList).Or(c.cfg.Routers)()
+	routers, _ := c.routers()()
 	p.OneHost = len(routers) > 0 && !slices.ContainsFunc(routers, isRemote)
 	return p
 }

@@ -49,7 +49,7 @@ func (c *Client) openProbes() {
 		attempts: make(chan probe.Attempt, probeQueue), results: make(chan probeResult, probeQueue),
 		connect: network.Probe, timer: time.NewTimer(0),
 	}
-	c.core.ProbeMachines(network.Addresses(c.cfg.RouterList).Or(c.cfg.Routers).Current, isLocal, time.Now())
+	c.core.ProbeMachines(c.routers().Current, isLocal, time.Now())
 	if c.cfg.Dir == "" {
 		return
 	}

@@ -1,14 +1,18 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/trial"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 // maxReason is how many bytes of a reason a node keeps.
@@ -19,10 +23,10 @@ func (c *Client) answer(ctx context.Context, q *regionv1.EdgeQuestion) *regionv1
 	if !c.cfg.AllApps && !c.wanted.has(q.GetApp()) {
 		return &regionv1.EdgeAnswer{Unconcerned: true}
 	}
-	err := c.judge(q)
+	err := c.judge(ctx, q)
 	if err == nil && c.cfg.Loaded != nil {
 		if err = c.cfg.Loaded(ctx, q.GetApp()); err == nil {
-			err = c.judge(q) // the proxy may have loaded a later change
+			err = c.judge(ctx, q) // the proxy may have loaded a later change
 		}
 	}
 	if err != nil {
@@ -32,17 +36,34 @@ func (c *Client) answer(ctx context.Context, q *regionv1.EdgeQuestion) *regionv1
 	return &regionv1.EdgeAnswer{Done: true}
 }
 
-func (c *Client) judge(q *regionv1.EdgeQuestion) error {
+func (c *Client) judge(ctx context.Context, q *regionv1.EdgeQuestion) error {
 	c.table.replacing.Lock() // otherwise an app's first machine could seem to have no route
 	view, _ := c.Lookup(q.GetApp())
 	routes := c.table.routes.Load()
-	e := c.table.get(q.GetApp())
 	c.table.replacing.Unlock()
 	err := judge(q, view, routes, c.cfg.Home)
-	if err != nil && e != nil && e.rare != nil && e.rare.heldAtHome {
-		return fmt.Errorf("a canary or a denial holds back changes of %s (see 'firebreak canary list'); %w", q.GetApp(), err)
+	if q.GetGone() {
+		return err
 	}
-	return err
+	result := cmp.Or(err, context.Canceled) // unless the driver runs
+	c.do(ctx, func(*driver) { result = c.judgeTrials(q, err) })
+	return result
+}
+
+// judgeTrials returns an error if the proxy withholds a machine. Otherwise it returns other, or else an error if the
+// proxy has yet to survive one: until then, the machine does not go abroad.
+func (c *Client) judgeTrials(q *regionv1.EdgeQuestion, other error) error {
+	for _, id := range q.GetIds() {
+		key := follow.Key{Worker: fleet.Worker(q.GetWorker()), ID: fleet.MachineID(id)}
+		withheld, onTrial := c.core.Trials.Status(trial.Row{Topic: trial.Topic{Region: c.cfg.Home, App: q.GetApp()}, Key: key})
+		if withheld {
+			return fmt.Errorf("it withholds %s, because it has died or failed its check with that row: see 'firebreak canary list'", id)
+		}
+		if onTrial && other == nil {
+			other = fmt.Errorf("it has not passed its check with %s for a second yet", id)
+		}
+	}
+	return other
 }
 
 // judge returns why a proxy with a view and routes does not do what a question asks, or nil.

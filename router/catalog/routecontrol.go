@@ -22,10 +22,9 @@ func (r *requester) stepRoutes(msg *routerv1.WatchResponse) bool {
 	return true
 }
 
-// answerRoutes answers the router's query, if there is one. It waits until the queue is empty, so the
-// queue is bounded.
+// answerRoutes answers the router's query, if there is one.
 func (r *requester) answerRoutes() {
-	if r.routeQuery == nil || len(r.queue) > 0 {
+	if r.routeQuery == nil {
 		return
 	}
 	c := r.catalog

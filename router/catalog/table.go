@@ -58,7 +58,6 @@ type rare struct {
 	unhealthy, candidates []Endpoint
 	asleep                []Endpoint
 	comingUntil           time.Time // until when Get waits for a machine that is on its way; zero for none
-	heldAtHome            bool      // see core.App
 	draws                 *draws    // nil for a small app
 }
 
@@ -193,10 +192,6 @@ func show(name string, app *core.App) entry {
 		out.rare = &rare{comingUntil: app.ComingSince.Add(comingWait), asleep: app.Asleep}
 	case len(app.Asleep) > 0:
 		out.rare = &rare{candidates: app.Endpoints, asleep: app.Asleep}
-	}
-	if app.HeldAtHome {
-		out.rare = cmp.Or(out.rare, &rare{candidates: app.Endpoints})
-		out.rare.heldAtHome = true
 	}
 	if max(len(app.Endpoints), len(app.Candidates)) >= minDrawn {
 		out.rare = cmp.Or(out.rare, &rare{candidates: app.Endpoints})

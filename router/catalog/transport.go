@@ -231,7 +231,7 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 	view, known := t.catalog.Lookup(app)
 	if (!view.Whole || view.Coming) && t.catalog.watches(app) {
 		ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
-		view, _ = t.catalog.Get(ctx, app) // if it times out, use what is known
+		view, _ = t.catalog.get(ctx, app) // if it times out, use what is known
 		cancel()
 		_, known = t.catalog.Lookup(app)
 	}

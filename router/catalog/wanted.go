@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -23,12 +24,14 @@ const (
 type wanted struct {
 	changed        chan struct{} // of size 1: takeChanged has something
 	changedForHome chan struct{} // of size 1: the result of all has changed
+	onDemand       atomic.Bool   // the proxy has called Get or Hold
 
 	mu        sync.Mutex // guards the fields below
 	apps      map[string]*interest
 	dirty     map[string]struct{} // apps that came or went since takeChanged
 	asked     int                 // interests with byGet
 	evictedAt time.Time
+	hasList   bool // Watch was called
 }
 
 // interest says why an app is watched.
@@ -49,6 +52,7 @@ func newWanted() *wanted {
 func (w *wanted) watch(app string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.hasList = true
 	w.add(app).watched = true
 }
 
@@ -92,6 +96,25 @@ func (w *wanted) ask(app string, now time.Time, hasMachines func(string) bool) e
 	}
 	it.usedAt = now
 	return nil
+}
+
+// noteDemand must be called by Get and Hold.
+func (w *wanted) noteDemand() { w.onDemand.Store(true) }
+
+// tryOut adds an app for a trial, as if it were held for a moment, and reports whether it is watched. A proxy
+// with a fixed list of apps gets no other, because it may serve whatever Lookup shows.
+func (w *wanted) tryOut(app string, now time.Time, hasMachines func(string) bool) bool {
+	w.mu.Lock()
+	isBarred := w.apps[app] == nil && w.hasList && !w.onDemand.Load()
+	w.mu.Unlock()
+	if isBarred {
+		return false
+	}
+	release, err := w.hold(app, now, hasMachines)
+	if err == nil {
+		release()
+	}
+	return err == nil
 }
 
 // makeRoom reports whether one more app fits. If the set is full, it first drops the unused

@@ -48,6 +48,11 @@ func (c *Client) Wait(ctx context.Context, app string) (View, error) {
 // the error is ErrTooManyApps. Get also waits while the View says Coming; if ctx ends
 // meanwhile, that is no error.
 func (c *Client) Get(ctx context.Context, app string) (View, error) {
+	c.wanted.noteDemand()
+	return c.get(ctx, app)
+}
+
+func (c *Client) get(ctx context.Context, app string) (View, error) {
 	if err := fleet.App(app).Check(); err != nil {
 		return View{}, err
 	}
@@ -87,6 +92,7 @@ func (c *Client) Hold(app string) (release func(), err error) {
 	if err := fleet.App(app).Check(); err != nil {
 		return nil, err
 	}
+	c.wanted.noteDemand()
 	return c.wanted.hold(app, time.Now(), c.hasMachines)
 }
 

@@ -188,6 +188,7 @@ func (e *Edge) openCatalog() (err error) {
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
 		Loaded: e.loaded, Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
+		OnHang:     func() {}, // the proxy is another process, and an alarm says that it hangs
 		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
 		Routes: e.routes, Domains: cfg.Proxy.Domains, MaxForeignRoutes: cfg.Proxy.ForeignLimit(),
 		Home: cfg.Home, Failover: cfg.Failover, HomeNodes: cfg.HomeNodes, ProbeMachines: cfg.ProbeMachines,

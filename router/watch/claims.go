@@ -7,6 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/content"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -14,6 +15,7 @@ import (
 type clientClaim struct {
 	machine packed.Machine // as the region sent it
 	share   *regionShare
+	onTrial bool
 
 	// The marks that the client was told differ from those that the region sent.
 	otherCurrent, otherContested bool
@@ -39,31 +41,36 @@ func (p claimPlace) compare(c *clientClaim) int {
 // machine's claims in other regions.
 func (s *Session) upsert(j *watchedApp, sh *regionShare, e Event) {
 	c := j.claims.insert(claimPlace{e.Key, sh.region}.compare)
-	first := c.share == nil
-	if c.machine, c.share = e.Machine, sh; first {
+	if c.share == nil {
 		sh.machines++
 	}
-	if e.Kind == Unchanged && first { // the client already has the claim with the region's marks
-		c = nil
-	} else {
-		sh.position = nil
-	}
+	c.machine = e.Machine
+	c.share = sh
+	c.onTrial = e.OnTrial
 	s.resolveClaims(j, e.Key.ID, c)
 }
 
 func (s *Session) gone(j *watchedApp, sh *regionShare, k Key, ended bool) {
-	place, was := claimPlace{k, sh.region}, false
-	if c := j.claims.find(place.compare); c != nil {
+	place := claimPlace{k, sh.region}
+	if j.claims.find(place.compare) != nil {
 		sh.machines--
-		was = c.adjusted()
 		j.claims.delete(place.compare)
 	}
 	s.send(j.name, sh.region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Gone{
 		Gone: &regionv1.MachineGone{Worker: string(k.Worker), Id: string(k.ID), Ended: ended},
 	}})
-	sh.position = nil
-	s.countAdjusted(j.name, sh, was, false)
 	s.resolveClaims(j, k.ID, nil)
+}
+
+// hold tells the client that it gets no version of a machine.
+func (s *Session) hold(j *watchedApp, sh *regionShare, e Event) {
+	if j.claims.find(claimPlace{e.Key, sh.region}.compare) != nil {
+		s.gone(j, sh, e.Key, false)
+		return
+	}
+	held := &routerv1.MachineHeld{Worker: string(e.Key.Worker), Id: string(e.Key.ID), State: e.Machine.Unpack()}
+	content.RemoveAllButState(held.State)
+	s.send(j.name, sh.region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Held{Held: held}})
 }
 
 // resolveClaims recomputes the marks of a machine's claims. It sends the claim that
@@ -72,7 +79,7 @@ func (s *Session) resolveClaims(j *watchedApp, id fleet.MachineID, changed *clie
 	claims := j.claims.appendAll(make([]*clientClaim, 0, 2), func(c *clientClaim) int { return cmp.Compare(keyOf(c.machine).ID, id) })
 	if len(claims) == 1 && !claims[0].adjusted() { // as nearly always: the region's marks hold
 		if changed != nil {
-			s.out = append(s.out, Message{App: j.name, Region: changed.share.region, Machine: changed.machine})
+			s.out = append(s.out, Message{App: j.name, Region: changed.share.region, Machine: changed.machine, OnTrial: changed.onTrial})
 		}
 		return
 	}
@@ -86,7 +93,7 @@ func (s *Session) resolveClaims(j *watchedApp, id fleet.MachineID, changed *clie
 		c.otherCurrent, c.otherContested = v.Current != m.GetCurrent(), v.Contested != m.GetContested()
 		if c == changed || *c != was {
 			s.sendMachine(j.name, c.share.region, v.Mark(m, movedAway))
-			s.countAdjusted(j.name, c.share, was.adjusted(), c.adjusted())
+			s.out[len(s.out)-1].OnTrial = c.onTrial
 		}
 	}
 }

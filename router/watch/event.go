@@ -12,24 +12,21 @@
 //     lacks it, or the directory proves that the region withdrew the app. An operator's
 //     removal of a region removes all its machines.
 //   - A gateway that lags brings back no machine that has ended, moved or lost its
-//     address. Subscribers get the workers' positions, so they can detect a router that lags.
+//     address: see package follow. Subscribers get the marks, so they can detect a router that lags.
 //   - If a region does not answer, new subscribers get the machines that were last
 //     known of the app, marked stale.
 //   - A slow client delays nobody else. At most one event per machine is queued for
 //     it, and it gets the machine's latest state.
-//   - A subscriber that resumes from a position gets only the changes since, if the
-//     gateway that issued the position can list them, and otherwise everything.
-//   - With canaries, a subscriber gets only versions that have passed, or that it
-//     tries itself. See package canary.
+//   - A subscriber outside a region gets only the rows that have passed its gate, or that
+//     it tries itself. One at home gets every change at once.
 //   - A malformed message affects only its own region and app.
 //   - Claims of one machine in several regions are compared by the same rules as
 //     within a region.
 //
 // The subpackages have the rest of the path from a region to a proxy, without its I/O:
 //
-//	hub       connects the regions' feeds, the canaries and the clients
-//	canary    decides which proxy gets an app's changes first, and when the others get them
-//	position  encodes the positions from which a client can resume
+//	hub       connects the regions' feeds and the clients
+//	gate      keeps a new row in its region until a proxy has survived it
 //	packed    holds a machine as its protobuf encoding, to save memory
 //	transit   measures how long a change takes from its commit to a proxy
 //
@@ -37,34 +34,24 @@
 package watch
 
 import (
-	"strings"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	"github.com/firebreak-dev/firebreak/router/follow"
+	"github.com/firebreak-dev/firebreak/router/watch/gate"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
-// Subscriber identifies one subscriber of a Region.
-type Subscriber = canary.Watcher
+// Subscriber identifies one subscriber of a Region. It is never zero.
+type Subscriber = gate.Watcher
 
 // Key identifies the claim of one worker for one machine.
-type Key struct {
-	Worker fleet.Worker
-	ID     fleet.MachineID
-}
+type Key = follow.Key
 
 func keyOf(m packed.Machine) Key {
 	worker, id := m.Name()
-	return Key{worker, id}
-}
-
-func compareKeys(a, b Key) int {
-	if a.Worker != b.Worker {
-		return strings.Compare(string(a.Worker), string(b.Worker))
-	}
-	return strings.Compare(string(a.ID), string(b.ID))
+	return Key{Worker: worker, ID: id}
 }
 
 // Kind is the kind of an Event.
@@ -72,27 +59,28 @@ type Kind uint8
 
 // The kinds.
 const (
-	Reset     Kind = 1 // forget the app's machines in this region; all of them follow, then Synced
-	Upsert    Kind = 2
-	Gone      Kind = 3
-	Synced    Kind = 4 // all machines of the app in this region have been sent
-	Status    Kind = 5 // the app's coverage in this region changed
-	Unchanged Kind = 6 // the subscriber has this machine already, unchanged
-	Bookmark  Kind = 7 // a subscriber that has processed all events so far can resume from Position
-	Kept      Kind = 8 // no version of the machine has passed, and the subscriber keeps the one that it has
+	Reset  Kind = iota + 1 // forget the app's machines in this region; all of them follow, then Synced
+	Upsert                 // a machine is new or has changed
+	Gone                   // a machine has gone
+	Synced                 // all machines of the app in this region have been sent
+	Status                 // the app's coverage in this region changed
+	Held                   // the machine exists, but the subscriber gets no version of it
 )
 
 // Event is one change of an app in one region.
 type Event struct {
-	App      fleet.App
-	Kind     Kind
-	Key      Key            // Upsert, Unchanged, Gone, Kept
-	Machine  packed.Machine // Upsert, Unchanged
-	AsOf     claim.Position // Upsert, Gone: of the machine's worker
-	Ended    bool           // Gone: the machine's owner ended it
-	Part     coverage.Part  // Status
-	Pending  bool           // Status: the region's first answer is still on its way
-	Held     int            // Status: machines that the canaries keep out of the list
-	Waits    bool           // Status: it is stale only because the router keeps changes back
-	Position []byte         // Bookmark: an encoded position; shared, must not be modified
+	App     fleet.App
+	Kind    Kind
+	Key     Key            // Upsert, Gone, Held
+	Machine packed.Machine // Upsert; Held: the version that the subscriber must not load
+	AsOf    claim.Position // Upsert, Gone, Held: the mark of the machine's worker
+	Ended   bool           // Gone: the machine's owner ended it
+	OnTrial bool           // Upsert: the subscriber is the first to get it
+
+	// Of a Status.
+	Part      coverage.Part
+	Pending   bool               // the region's first answer is still on its way
+	Held      int                // machines that the gate keeps out of the list
+	Waits     bool               // it is stale only because the gate keeps rows back
+	Positions []*clusterv1.Point // as in RegionStatus.worker_positions
 }

@@ -2,12 +2,11 @@ package watch
 
 import (
 	"container/list"
-	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
+	"github.com/firebreak-dev/firebreak/router/follow"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -21,30 +20,19 @@ type LastKnown struct {
 	App      fleet.App
 	At       instant.Instant  // when they were last confirmed
 	Machines []packed.Machine // sorted by worker and id
-	AsOf     []claim.Position // of each machine's worker; nil if none is known
-}
-
-func (l *LastKnown) add(v version) {
-	if v.asOf.IsKnown() && l.AsOf == nil {
-		l.AsOf = make([]claim.Position, len(l.Machines), cap(l.Machines))
-	}
-	l.Machines = append(l.Machines, v.machine)
-	if l.AsOf != nil {
-		l.AsOf = append(l.AsOf, v.asOf)
-	}
 }
 
 // Size estimates the memory of the app in bytes. It takes less in a file.
 func (l LastKnown) Size() int {
-	const perApp, perMachine, perPosition = 256, 32, 16
-	size := perApp + perPosition*len(l.AsOf)
+	const perApp, perMachine = 256, 32
+	size := perApp
 	for _, m := range l.Machines {
 		size += perMachine + len(m)
 	}
 	return size
 }
 
-// lastKnownCache holds apps that nobody watches. Above MaxLastKnown it drops the oldest.
+// lastKnownCache holds apps that nobody watches. Above MaxLastKnown it drops the oldest. The zero value is empty.
 type lastKnownCache struct {
 	apps  map[fleet.App]*list.Element
 	order list.List // of LastKnown, the oldest first
@@ -55,6 +43,9 @@ func (m *lastKnownCache) put(l LastKnown) {
 	m.take(l.App)
 	if len(l.Machines) == 0 {
 		return
+	}
+	if m.apps == nil {
+		m.apps = map[fleet.App]*list.Element{}
 	}
 	m.apps[l.App] = m.order.PushBack(l)
 	m.size += l.Size()
@@ -70,41 +61,48 @@ func (m *lastKnownCache) take(app fleet.App) LastKnown {
 		return LastKnown{}
 	}
 	if delete(m.apps, app); len(m.apps) == 0 {
-		m.apps = map[fleet.App]*list.Element{} // after a restart it had every app, and a map never shrinks
+		m.apps = nil // after a restart it had every app, and a map never shrinks
 	}
 	l := m.order.Remove(e).(LastKnown)
 	m.size -= l.Size()
 	return l
 }
 
-// wasLastKnown reports whether m is among the last known machines of an app, which need no trial.
-// The first complete snapshot drops them.
-func (r *Region) wasLastKnown(it *interest, m packed.Machine) bool {
-	e := r.lastKnown.apps[it.app]
-	if e == nil {
-		return false
-	}
-	known := e.Value.(LastKnown).Machines
-	i, ok := slices.BinarySearchFunc(known, keyOf(m), func(m packed.Machine, k Key) int { return compareKeys(keyOf(m), k) })
-	return ok && known[i] == m
+// Saved is what a router remembers of a region over its restart.
+type Saved struct {
+	Apps  []LastKnown // the oldest first
+	Marks []byte      // see follow.Memory; may be empty
 }
 
-// LoadLastKnown adds the last known machines of a previous run, the oldest first.
-func (r *Region) LoadLastKnown(lasts []LastKnown) {
-	for _, l := range lasts {
-		// A stored file may have the machines on trial last.
-		slices.SortFunc(l.Machines, func(a, b packed.Machine) int { return compareKeys(keyOf(a), keyOf(b)) })
+// Load takes what an earlier run has saved. It ignores marks that it cannot read.
+func (r *Region) Load(saved Saved) {
+	for _, l := range saved.Apps {
 		r.lastKnown.put(l)
 	}
+	d := &varint.Reader{Rest: saved.Marks}
+	if marks := follow.Load(d); d.Err == nil {
+		r.follower.Memory = marks
+	}
+}
+
+// Save returns the argument for Load. The lists of machines are shared and must not be modified.
+func (r *Region) Save() Saved {
+	marks := r.follower.Append(nil, func(yield func(fleet.App, *follow.Marks) bool) {
+		for _, it := range r.selectApps(everyApp) {
+			if !yield(it.app, &it.marks) {
+				return
+			}
+		}
+	})
+	return Saved{Apps: r.allLastKnown(), Marks: marks}
 }
 
 // ForgetLastKnown drops the last known machines of an app that nobody watches, because the
 // app left the region.
 func (r *Region) ForgetLastKnown(app fleet.App) { r.lastKnown.take(app) }
 
-// LastKnown returns the last known machines of every app, the oldest first. The lists
-// are shared and must not be modified.
-func (r *Region) LastKnown() []LastKnown {
+// allLastKnown returns the last known machines of every app, the oldest first.
+func (r *Region) allLastKnown() []LastKnown {
 	out := make([]LastKnown, 0, len(r.lastKnown.apps)+len(r.interests))
 	for e := r.lastKnown.order.Front(); e != nil; e = e.Next() {
 		out = append(out, e.Value.(LastKnown))
@@ -125,59 +123,10 @@ func (r *Region) lastMachines(it *interest) LastKnown {
 		return l
 	}
 	l.Machines = make([]packed.Machine, 0, it.machines.len())
-	if it.untried.isEmpty() {
-		for e := range it.machines.all() {
-			l.add(version{machine: e.machine, asOf: e.asOf})
-		}
-		return l
-	}
-	for _, k := range it.allKeys() {
-		v := it.newest(k)
-		if u := it.untriedOf(k); u != nil {
-			v = u.passed
-		}
-		if v.machine != packed.None {
-			l.add(v)
+	for e := range it.machines.all() {
+		if m, _ := r.Gate.Shown(0, it.app, keyOf(e.Machine), e.Machine); m != packed.None {
+			l.Machines = append(l.Machines, m)
 		}
 	}
 	return l
-}
-
-// restoreLastKnown gives the subscribers the last known machines of an app whose region
-// does not answer. The region's next complete snapshot replaces them.
-func (r *Region) restoreLastKnown(it *interest) {
-	if it.everComplete || r.pending(it) {
-		return
-	}
-	l := r.lastKnown.take(it.app)
-	if len(l.Machines) == 0 {
-		return
-	}
-	ends := r.past.ends.of(it.app)
-	for i, m := range l.Machines {
-		k := keyOf(m)
-		var asOf claim.Position
-		if l.AsOf != nil {
-			asOf = l.AsOf[i]
-		}
-		if it.machine(k) != packed.None || it.untriedOf(k) != nil || ends[k].IsKnown() && !ends[k].Before(asOf) {
-			continue
-		}
-		if it.synced && r.past.outdated[it][k].machine == nil && r.hasEnded(k, asOf) {
-			r.noteEnd(it, k, r.past.positions[k.Worker])
-			continue
-		}
-		r.queueChange(it, canary.Change{Row: r.row(it, k), Machine: m})
-		*it.machines.insert(k.compareEntry) = entry{machine: m, asOf: asOf} // in no snapshot
-	}
-	it.everComplete, it.confirmedAt, it.ready = true, l.At, false
-	it.clearPosition()
-}
-
-// ConnectLate must be called when opening a stream takes too long. Clients then get the
-// last known machines; the stream can still open.
-func (r *Region) ConnectLate(now instant.Instant) {
-	if !r.connected && r.lostReason == "" && !r.Idle() {
-		r.Lost("no gateway has accepted a watch yet", now)
-	}
 }

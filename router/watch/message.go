@@ -1,6 +1,8 @@
 package watch
 
 import (
+	"cmp"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -9,13 +11,12 @@ import (
 
 // Message is one message for a client. A machine stays packed, so a bundle can take it without decoding it.
 type Message struct {
-	App      fleet.App
-	Region   fleet.Region
-	Machine  packed.Machine          // None if Other is set
-	Other    *routerv1.WatchResponse // has the event, unless that is Machine
-	Position []byte
-	AsOf     claim.Position // of the machine's worker
-	OnTrial  bool
+	App     fleet.App
+	Region  fleet.Region
+	Machine packed.Machine          // None if Other is set
+	Other   *routerv1.WatchResponse // has the event, unless that is Machine
+	AsOf    claim.Position          // of the machine's worker
+	OnTrial bool
 }
 
 // Response returns the message as it is sent alone.
@@ -26,7 +27,6 @@ func (m *Message) Response() *routerv1.WatchResponse {
 	}
 	resp.App = string(m.App)
 	resp.Region = string(m.Region)
-	resp.Position = m.Position
 	resp.WorkerPosition = m.AsOf.Proto()
 	resp.OnTrial = m.OnTrial
 	return resp
@@ -37,18 +37,7 @@ func (m *Message) worker() fleet.Worker {
 	if m.Other == nil {
 		return keyOf(m.Machine).Worker
 	}
-	if gone := m.Other.GetGone(); gone != nil {
-		return fleet.Worker(gone.GetWorker())
-	}
-	return fleet.Worker(m.Other.GetMachine().GetWorker())
-}
-
-// Responses returns the Response of each message.
-func Responses(messages []Message) (out []*routerv1.WatchResponse) {
-	for i := range messages {
-		out = append(out, messages[i].Response())
-	}
-	return out
+	return fleet.Worker(cmp.Or(m.Other.GetGone().GetWorker(), m.Other.GetHeld().GetWorker(), m.Other.GetMachine().GetWorker()))
 }
 
 // TakeMessages returns the messages to send to the client, and clears them. The session reuses the slice

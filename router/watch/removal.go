@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"container/list"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -14,18 +13,18 @@ import (
 func (r *Region) Empty() {
 	if !r.Live() {
 		for _, it := range r.selectApps(everyApp) {
-			for _, sub := range slices.Clone(it.allSubscribers()) {
+			for _, sub := range slices.Clone(it.subscribers) {
 				r.Remove(sub, it.app)
 			}
 		}
 	}
-	r.lastKnown = lastKnownCache{apps: map[fleet.App]*list.Element{}}
+	r.lastKnown = lastKnownCache{}
 }
 
 // IsSubscribed reports whether sub is subscribed to an app.
 func (r *Region) IsSubscribed(sub Subscriber, app fleet.App) bool {
 	it := r.interests[app]
-	return it != nil && it.has(sub)
+	return it != nil && slices.Contains(it.subscribers, sub)
 }
 
 // DropRegion tells the client that an app has no machine in a region that was emptied. pruned is the

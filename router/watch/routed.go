@@ -3,7 +3,6 @@ package watch
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
@@ -25,9 +24,10 @@ const (
 	RoutedUnlisted                        // any app may have a route: the last gateway has refused the interest, or exceeds MaxRouted
 )
 
-// routedList has the apps of a region that have a route. Only a ready gateway removes one.
-// The list is zero while it has no subscriber.
-type routedList struct {
+// RoutedList has the apps of a region that have a route. Only a ready gateway removes one.
+// The list is empty while it has no subscriber.
+type RoutedList struct {
+	region      *Region
 	id          uint64 // of the interest
 	subscribers []Subscriber
 	apps        map[fleet.App]bool
@@ -36,66 +36,48 @@ type routedList struct {
 	overflowed  bool               // on the current stream
 	unlisted    bool
 
-	changed   []fleet.App // since TakeRouted
+	changed   []fleet.App // since Take
 	toldState RoutedState // at that time
 }
 
-// WatchRouted subscribes sub to the list of routed apps. The list begins with what the
+// Watch subscribes sub to the list of routed apps. The list begins with what the
 // known machines say, because the region may never answer.
-func (r *Region) WatchRouted(sub Subscriber) {
-	l := &r.routed
+func (l *RoutedList) Watch(sub Subscriber) {
 	l.subscribers = append(l.subscribers, sub)
 	if l.id != 0 {
 		return
 	}
-	r.nextID++
-	l.id = r.nextID
 	l.apps = map[fleet.App]bool{}
-	for _, known := range r.LastKnown() {
-		if slices.ContainsFunc(known.Machines, func(m packed.Machine) bool { return len(routesOf(m)) > 0 }) {
+	for _, known := range l.region.allLastKnown() {
+		if slices.ContainsFunc(known.Machines, hasRoute) {
 			l.apps[known.App] = true
 		}
 	}
-	r.requestRouted()
+	l.request()
 }
 
-func (r *Region) requestRouted() {
-	l := &r.routed
+// request asks the gateway for the list, if it has a subscriber.
+func (l *RoutedList) request() {
 	l.unconfirmed = maps.Clone(l.apps)
 	l.synced = false
 	l.overflowed = false
-	if l.id != 0 && r.connected {
-		add := &regionv1.WatchInterest{Id: l.id, What: &regionv1.WatchInterest_RoutedApps{RoutedApps: true}}
-		r.requests = append(r.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: add}})
+	if len(l.subscribers) > 0 {
+		l.id = l.region.gateway.add(&regionv1.WatchInterest{What: &regionv1.WatchInterest_RoutedApps{RoutedApps: true}})
 	}
 }
 
-// UnwatchRouted undoes WatchRouted.
-func (r *Region) UnwatchRouted(sub Subscriber) {
-	l := &r.routed
+// Unwatch undoes Watch.
+func (l *RoutedList) Unwatch(sub Subscriber) {
 	l.subscribers = slices.DeleteFunc(l.subscribers, func(s Subscriber) bool { return s == sub })
 	if l.id == 0 || len(l.subscribers) > 0 {
 		return
 	}
-	if r.connected {
-		r.requests = append(r.requests, removeRequest(l.id))
-	}
-	*l = routedList{}
-	r.forgetLossIfIdle()
+	l.region.gateway.remove(l.id)
+	*l = RoutedList{region: l.region}
+	l.region.forgetLossIfIdle()
 }
 
-// Idle reports whether nothing is watched, so that the region needs no stream.
-func (r *Region) Idle() bool { return len(r.interests) == 0 && r.routed.id == 0 }
-
-// forgetLossIfIdle lets the next watch wait for its own attempt to connect.
-func (r *Region) forgetLossIfIdle() {
-	if r.Idle() {
-		r.lostReason = ""
-	}
-}
-
-func (r *Region) handleRouted(msg *regionv1.WatchResponse) {
-	l := &r.routed
+func (l *RoutedList) handle(msg *regionv1.WatchResponse) {
 	for _, name := range msg.GetRoutedApps().GetRemoved() {
 		if app := fleet.App(name); l.apps[app] {
 			l.unconfirmed[app] = true
@@ -109,10 +91,10 @@ func (r *Region) handleRouted(msg *regionv1.WatchResponse) {
 		l.unlisted = false
 	}
 	l.unlisted = l.unlisted || l.overflowed || msg.GetRefused() != nil
-	r.pruneRouted()
+	l.prune()
 }
 
-func (l *routedList) add(app fleet.App) {
+func (l *RoutedList) add(app fleet.App) {
 	delete(l.unconfirmed, app)
 	switch {
 	case l.apps[app] || app.Check() != nil:
@@ -124,10 +106,9 @@ func (l *routedList) add(app fleet.App) {
 	}
 }
 
-// pruneRouted removes the apps that the whole list of a ready gateway lacks.
-func (r *Region) pruneRouted() {
-	l := &r.routed
-	if !l.synced || !r.Live() {
+// prune removes the apps that the whole list of a ready gateway lacks.
+func (l *RoutedList) prune() {
+	if !l.synced || !l.region.Live() {
 		return
 	}
 	for _, app := range slices.Sorted(maps.Keys(l.unconfirmed)) {
@@ -137,32 +118,31 @@ func (r *Region) pruneRouted() {
 	clear(l.unconfirmed)
 }
 
-// RoutedState returns the state of the list of routed apps.
-func (r *Region) RoutedState() RoutedState {
-	switch {
-	case r.routed.unlisted:
+// State returns the state of the list of routed apps.
+func (l *RoutedList) State() RoutedState {
+	switch g := &l.region.gateway; {
+	case l.unlisted:
 		return RoutedUnlisted
-	case r.connected && !r.routed.synced, !r.connected && r.lostReason == "":
+	case g.connected && !l.synced, !g.connected && g.lostReason == "":
 		return RoutedAwaited
-	case r.Live():
+	case l.region.Live():
 		return RoutedCurrent
 	}
 	return RoutedStale
 }
 
-// IsRouted reports whether the list has an app.
-func (r *Region) IsRouted(app fleet.App) bool { return r.routed.apps[app] }
+// Has reports whether the list has an app.
+func (l *RoutedList) Has(app fleet.App) bool { return l.apps[app] }
 
-// RoutedApps returns the list, sorted.
-func (r *Region) RoutedApps() []fleet.App { return slices.Sorted(maps.Keys(r.routed.apps)) }
+// Apps returns the list, sorted.
+func (l *RoutedList) Apps() []fleet.App { return slices.Sorted(maps.Keys(l.apps)) }
 
-// TakeRouted returns the apps that have joined or left the list since the last call, and the
+// Take returns the apps that have joined or left the list since the last call, and the
 // subscribers to tell. After a change of the list's state, it returns only the empty app.
-func (r *Region) TakeRouted() (changed []fleet.App, subscribers []Subscriber) {
-	l := &r.routed
+func (l *RoutedList) Take() (changed []fleet.App, subscribers []Subscriber) {
 	changed = l.changed
 	l.changed = nil
-	if state := r.RoutedState(); l.id != 0 && state != l.toldState {
+	if state := l.State(); l.id != 0 && state != l.toldState {
 		l.toldState = state
 		changed = []fleet.App{""}
 	}
@@ -172,34 +152,4 @@ func (r *Region) TakeRouted() (changed []fleet.App, subscribers []Subscriber) {
 	return changed, slices.Clone(l.subscribers)
 }
 
-// routesOf returns the labels of a machine's routes.
-func routesOf(m packed.Machine) []string {
-	if !strings.Contains(string(m), "routes") {
-		return nil
-	}
-	return trait.Routes(m.Metadata())
-}
-
-// routeCheck has the last result of addsRoute. The machines of an app come together, and often have the
-// same metadata.
-type routeCheck struct {
-	before, after string // metadata
-	adds          bool
-}
-
-func (c *routeCheck) addsRoute(before, after packed.Machine) bool {
-	if !strings.Contains(string(after), "routes") {
-		return false
-	}
-	if next := (routeCheck{before.Metadata(), after.Metadata(), c.adds}); next != *c {
-		next.adds = addsRoute(before, after)
-		*c = next
-	}
-	return c.adds
-}
-
-// addsRoute reports whether a version of a machine has a route that the one before lacks.
-func addsRoute(before, after packed.Machine) bool {
-	had := routesOf(before)
-	return slices.ContainsFunc(routesOf(after), func(label string) bool { return !slices.Contains(had, label) })
-}
+func hasRoute(m packed.Machine) bool { return len(trait.Routes(m.Metadata())) > 0 }

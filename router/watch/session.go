@@ -50,10 +50,8 @@ type watchedApp struct {
 type regionShare struct {
 	region   fleet.Region
 	part     *coverage.Part // shared, must not be modified
-	position []byte         // from which the client could resume in this region; nil if it cannot
 	missing  uint32         // see Event.Held
 	machines int32          // claims that the client has
-	adjusted int32          // claims whose marks the client got differ from those that the region sent
 	pending  bool           // the region's first answer is still on its way
 	synced   bool
 	braked   bool // the brake holds the region's withdrawal of the app
@@ -164,7 +162,7 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 			}
 			s.unproven.enqueue(app, st.Region)
 		}
-	case sh != nil && (sh.machines == 0 || sh.part.State != coverage.Live):
+	case sh != nil && (sh.machines == 0 && sh.missing == 0 || sh.part.State != coverage.Live && !sh.waits):
 		s.unproven.remove(app, st.Region)
 		s.dropRegion(j, sh, st.Part)
 		return Unsubscribe
@@ -219,11 +217,9 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 		switch e.Kind {
 		case Reset:
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Reset_{Reset_: &routerv1.RegionReset{}}})
-		case Upsert, Unchanged:
+		case Upsert:
 			s.upsert(j, sh, e)
 			s.addWorkerPosition(sent, region, e)
-		case Bookmark:
-			s.setPosition(e.App, sh, e.Position)
 		case Gone:
 			s.gone(j, sh, e.Key, e.Ended)
 			s.addWorkerPosition(sent, region, e)
@@ -236,12 +232,11 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 		case Status:
 			sh.part, sh.pending, sh.missing, sh.waits = s.sharedPart(e.Part), e.Pending, uint32(e.Held), e.Waits
 			if !e.Pending || sh.synced { // otherwise its first answer is still on its way
-				s.sendShareStatus(e.App, sh)
+				s.sendShareStatus(e.App, sh).WorkerPositions = e.Positions
 			}
-		case Kept:
-			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Held{
-				Held: &routerv1.MachineHeld{Worker: string(e.Key.Worker), Id: string(e.Key.ID)},
-			}})
+		case Held:
+			s.hold(j, sh, e)
+			s.addWorkerPosition(sent, region, e)
 		}
 	}
 }
@@ -256,58 +251,6 @@ func (s *Session) addWorkerPosition(index int, region fleet.Region, e Event) {
 	}
 }
 
-// HandleTrial is Handle for the events of Region.Try.
-func (s *Session) HandleTrial(region fleet.Region, events []Event) {
-	before := len(s.out)
-	s.Handle(region, events)
-	for i := before; i < len(s.out); i++ {
-		s.out[i].OnTrial = true
-	}
-}
-
-// EndBatch asks the client whether its proxy works with everything that it was sent.
-func (s *Session) EndBatch(batch uint64) {
-	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_BatchEnd{BatchEnd: &routerv1.BatchEnd{Batch: batch}}})
-}
-
-// setPosition stores the position from which the client could resume, and sends it. It does
-// not send it while the client has marks that follow from another region's claims: a
-// gateway could not tell which of them changed.
-func (s *Session) setPosition(app fleet.App, sh *regionShare, at []byte) {
-	sh.position = at
-	if sh.adjusted == 0 && at != nil {
-		s.sendPosition(app, sh.region, at)
-	}
-}
-
-// countAdjusted updates the number of claims whose marks differ from those that their
-// region sent. When it becomes zero, the client can resume again and gets the position.
-func (s *Session) countAdjusted(app fleet.App, sh *regionShare, before, after bool) {
-	n := sh.adjusted
-	if before {
-		sh.adjusted--
-	}
-	if after {
-		sh.adjusted++
-	}
-	if n > 0 && sh.adjusted == 0 && sh.position != nil {
-		s.sendPosition(app, sh.region, sh.position)
-	}
-}
-
-// sendPosition adds a position to the last message if that is of the same app and region.
-// Otherwise it sends a message of its own.
-func (s *Session) sendPosition(app fleet.App, region fleet.Region, at []byte) {
-	if n := len(s.out); n > 0 {
-		if last := &s.out[n-1]; last.App == app && last.Region == region {
-			last.Position = at
-			return
-		}
-	}
-	s.send(app, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
-	s.out[len(s.out)-1].Position = at
-}
-
 // Unproven returns the apps and regions that the directory cannot rule out.
 func (s *Session) Unproven() *Unproven { return s.unproven }
 
@@ -318,10 +261,12 @@ func (s *Session) sendStatus(app fleet.App, p coverage.Part) {
 	s.send(app, p.Region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Status{Status: &routerv1.RegionStatus{Coverage: p.Proto()}}})
 }
 
-func (s *Session) sendShareStatus(app fleet.App, sh *regionShare) {
+func (s *Session) sendShareStatus(app fleet.App, sh *regionShare) *routerv1.RegionStatus {
 	s.sendStatus(app, sh.reportedPart())
 	status := s.out[len(s.out)-1].Other.GetStatus()
-	status.Held, status.Waits = sh.missing, sh.waits
+	status.Held = sh.missing
+	status.Waits = sh.waits
+	return status
 }
 
 func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchResponse) {
@@ -333,9 +278,9 @@ func (s *Session) SendRegionList(list *routerv1.RegionList) {
 	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
 }
 
-// SendVerdicts sends the verdicts about the client's home.
-func (s *Session) SendVerdicts(v *routerv1.Verdicts) {
-	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Verdicts{Verdicts: v}})
+// Send queues a message that is no news of a region, such as a question about a trial.
+func (s *Session) Send(resp *routerv1.WatchResponse) {
+	s.send(fleet.App(resp.GetApp()), fleet.Region(resp.GetRegion()), resp)
 }
 
 // UpdateListAge sets the time since a global node last confirmed the list of regions,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -12,11 +11,7 @@ import (
 // IsAsleep reports whether a proxy may wake a machine: it sleeps, and would get traffic once it has
 // started. Such a machine is no candidate. m may be nil.
 func IsAsleep(m *regionv1.Machine) bool {
-	if !m.GetCurrent() || !claim.Sleeps(m) {
-		return false
-	}
-	weight, _ := trait.Traffic(m.GetMetadata())
-	return weight > 0 && evidence.Judge(evidence.Of(m)).Verdict() < evidence.LastResort
+	return claim.Sleeps(m) && Decode(m, new(trait.ForProxy(m.GetMetadata()))).Asleep
 }
 
 // ArrangeAsleep is Arrange for sleeping machines. It sorts them by WakeOrder, and keeps those without an address.

@@ -96,19 +96,27 @@ type Endpoint struct {
 // Region, Locality and Silent. A pod that is no longer ready is no candidate, but it is Gone: a
 // caller that makes a pool adds it to the candidates.
 func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
-	e, candidate := WithoutServices(m)
+	d := Decode(m, new(trait.ForProxy(m.GetMetadata())))
 	for _, s := range m.GetServices() {
-		e.Services = append(e.Services, Service{Name: s.GetName(), Protocol: s.GetProtocol(), Port: s.GetPort()})
+		d.Services = append(d.Services, Service{Name: s.GetName(), Protocol: s.GetProtocol(), Port: s.GetPort()})
 	}
-	return e, candidate
+	return d.Endpoint, d.Candidate
 }
 
-// WithoutServices is Of, but leaves the services out. It allocates nothing for a machine without traits.
-func WithoutServices(m *regionv1.Machine) (_ Endpoint, candidate bool) {
-	traits := trait.ForTraffic(m.GetMetadata())
+// Decoded is all that a proxy reads from a machine's row, apart from its services.
+type Decoded struct {
+	Endpoint
+	Traits    *trait.Traits
+	Candidate bool // see Of
+	Asleep    bool // see IsAsleep
+	Kept      bool // its row is from a checkpoint, so a catalog that has the machine keeps its own version
+}
+
+// Decode takes a machine and the result of trait.ForProxy for it. It allocates nothing.
+func Decode(m *regionv1.Machine, traits *trait.Traits) Decoded {
 	weight := traits.Share()
 	terminating := traits.Terminating && claim.OnlyStops(m)
-	verdict := evidence.Judge(evidence.Of(m)).Verdict()
+	verdict := evidence.Judge(evidence.OfTraits(m, traits)).Verdict()
 	lastResort := terminating || claim.OnlyChecksFail(m) || verdict == evidence.LastResort && m.GetRoutable()
 	e := Endpoint{
 		Worker: m.GetWorker(), Machine: m.GetId(), App: m.GetApp(), Addresses: m.GetAddresses(), Metadata: m.GetMetadata(),
@@ -117,14 +125,17 @@ func WithoutServices(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 		Suspect: m.GetSuspect(), Restarting: m.GetRestarting(), Contested: m.GetContested(), Weight: uint16(weight), Tags: traits.Tags,
 		Moving: m.GetMovedTo() != "",
 	}
-	if verdict == evidence.Kept { // a catalog that has the machine keeps its own version
-		return e, false
+	sleeps := traits.Asleep && m.GetCurrent() && claim.Sleeps(m)
+	d := Decoded{Endpoint: e, Traits: traits, Kept: verdict == evidence.Kept, Asleep: sleeps && weight > 0 && verdict < evidence.LastResort}
+	switch {
+	case d.Kept:
+	case lastResort:
+		d.Gone = traits.Unready && !traits.IsLastResort() && weight > 0 && claim.OnlyChecksFail(m) && !e.Expired
+		d.Candidate = weight > 0 && traits.IsLastResort()
+	default:
+		d.Candidate = weight > 0 && m.GetRoutable()
 	}
-	if lastResort {
-		e.Gone = traits.Unready && !traits.IsLastResort() && weight > 0 && claim.OnlyChecksFail(m) && !e.Expired
-		return e, weight > 0 && traits.IsLastResort()
-	}
-	return e, weight > 0 && m.GetRoutable()
+	return d
 }
 
 // Demote applies what the probes of the proxy's host have found. mayBeLastResort is that trait of the machine.

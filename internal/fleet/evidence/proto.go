@@ -7,15 +7,18 @@ import (
 
 // Of returns the evidence that a region has sent with a machine, which may be nil. A drain hides the
 // state of the node, unless the node cannot write or its host has expired.
-func Of(m *regionv1.Machine) Evidence {
+func Of(m *regionv1.Machine) Evidence { return OfTraits(m, new(trait.ForEvidence(m.GetMetadata()))) }
+
+// OfTraits is Of for a caller that has decoded the machine's traits.
+func OfTraits(m *regionv1.Machine, traits *trait.Traits) Evidence {
 	e := Evidence{Node: nodeOf(m)}
 	if m.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING {
-		e.BootOver = trait.HasLostItsBoot(m.GetMetadata())
+		e.BootOver = traits.HasLostItsBoot()
 	}
-	if trait.IsUnconfirmed(m.GetMetadata()) {
+	if traits.Unconfirmed {
 		e.Silence = Lasting
 	}
-	e.Restored = m.GetState() != regionv1.MachineState_MACHINE_STATE_ENDED && trait.IsRestored(m.GetMetadata())
+	e.Restored = m.GetState() != regionv1.MachineState_MACHINE_STATE_ENDED && traits.Restored
 	if m.GetDisplacedBy() != "" {
 		e.Silence = Lasting
 		e.Rival = Newcomer

@@ -34,7 +34,12 @@ const (
 	asleepKey      = `"asleep"`
 )
 
-var trafficKeys = [...]string{weightKey, tagsKey, lastResortKey, drainedKey, terminatingKey, unconfirmedKey}
+// The texts of which metadata has one if it has a trait that some reader needs.
+var (
+	trafficKeys  = []string{weightKey, tagsKey, lastResortKey, drainedKey, terminatingKey, unconfirmedKey}
+	evidenceKeys = []string{unconfirmedKey, `"restored"`, `"boot_over"`, bootOverResult}
+	proxyKeys    = slices.Concat(trafficKeys, evidenceKeys[1:], []string{routesKey, homeOnlyKey, asleepKey})
+)
 
 // SharedWorker is the worker name under which readers get the machines with the trait Shared.
 const SharedWorker = "cluster"
@@ -158,16 +163,23 @@ func Of(metadata string) Traits {
 
 // ForTraffic is Of for a reader that only decides about traffic. It is cheap for most machines: if
 // metadata has none of the traits that change a pool, it parses nothing and returns the zero Traits.
-func ForTraffic(metadata string) Traits {
-	if !strings.Contains(metadata, `"`+Key+`"`) {
+func ForTraffic(metadata string) Traits { return ifAny(metadata, trafficKeys) }
+
+// ForEvidence is ForTraffic for the traits that say whether a machine is still at its address.
+func ForEvidence(metadata string) Traits { return ifAny(metadata, evidenceKeys) }
+
+// ForProxy is ForTraffic for all traits that a proxy reads.
+func ForProxy(metadata string) Traits { return ifAny(metadata, proxyKeys) }
+
+func ifAny(metadata string, keys []string) Traits {
+	if !hasAny(metadata, keys) {
 		return Traits{}
 	}
-	for _, key := range trafficKeys {
-		if strings.Contains(metadata, key) {
-			return Of(metadata)
-		}
-	}
-	return Traits{}
+	return Of(metadata)
+}
+
+func hasAny(metadata string, keys []string) bool {
+	return strings.Contains(metadata, `"`+Key+`"`) && slices.ContainsFunc(keys, func(key string) bool { return strings.Contains(metadata, key) })
 }
 
 // Share returns the weight that applies to the machine. It is 0 for a drained machine.
@@ -210,11 +222,6 @@ func Asleep(metadata string) bool {
 // RefusesLastResort reports whether metadata sets LastResort to false. Like Traffic, it is cheap if the trait is absent.
 func RefusesLastResort(metadata string) bool {
 	return strings.Contains(metadata, lastResortKey) && !Of(metadata).IsLastResort()
-}
-
-// HasLostItsBoot is that method of the traits in metadata. Like Traffic, it is cheap if the answer is no.
-func HasLostItsBoot(metadata string) bool {
-	return (strings.Contains(metadata, `"boot_over"`) || strings.Contains(metadata, bootOverResult)) && Of(metadata).HasLostItsBoot()
 }
 
 // IsRestored returns the trait Restored of metadata. Like Traffic, it is cheap if the trait is absent.

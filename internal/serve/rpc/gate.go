@@ -158,7 +158,7 @@ func (g *gate) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo
 		}
 	}()
 	defer g.recover(info.FullMethod, &err)
-	return handle(srv, &boundStream{ServerStream: ss, ctx: ctx, isWatch: strings.HasSuffix(info.FullMethod, "/Watch") || strings.HasSuffix(info.FullMethod, "/WatchHome")})
+	return handle(srv, &boundStream{ServerStream: ss, ctx: ctx, isWatch: strings.HasSuffix(info.FullMethod, "/Watch")})
 }
 
 // boundStream is a stream with another context.

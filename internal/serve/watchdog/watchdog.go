@@ -131,14 +131,18 @@ func (w *Watchdog) Run(ctx context.Context) error {
 			w.ran.Add(int64(had))
 		}
 		if l := w.wedged(); l != nil {
-			late := time.AfterFunc(maxLogging, func() { w.cfg.Exit(ExitCode) })
-			w.cfg.Logger.Error("an internal loop made no progress: exiting",
-				"loop", l.name, "bound", l.bound, "silent", l.silence(), "stacks", stacks())
-			late.Stop()
-			w.cfg.Exit(ExitCode)
+			Fail(w.cfg, "an internal loop made no progress: exiting", "loop", l.name, "bound", l.bound, "silent", l.silence())
 			return nil // only if Exit returns, as in tests
 		}
 	}
+}
+
+// Fail logs a message with the stacks of all goroutines, and exits with ExitCode. cfg needs Logger and Exit.
+func Fail(cfg Config, message string, attributes ...any) {
+	late := time.AfterFunc(maxLogging, func() { cfg.Exit(ExitCode) })
+	cfg.Logger.Error(message, append(attributes, "stacks", stacks())...)
+	late.Stop()
+	cfg.Exit(ExitCode)
 }
 
 func (w *Watchdog) wedged() *Loop {

@@ -10,9 +10,8 @@ import (
 // Ready returns the apps that changed since the last call. The value is nil if nothing is
 // known of the app any more.
 func (c *Core) Ready() map[string]*App {
-	c.updateHome()
-	c.work = c.home.work + c.probes.work
-	c.home.work = 0
+	c.Home.update()
+	c.work = c.probes.work
 	c.probes.work = 0
 	if len(c.dirty) == 0 {
 		return nil
@@ -24,14 +23,14 @@ func (c *Core) Ready() map[string]*App {
 	if clear(c.dirty); len(out) > 8 {
 		c.dirty = map[string]struct{}{} // a map keeps its size, and each later call would read all of it
 	}
-	if all := c.apps[fleet.AllApps]; all != nil && !all.wasCovered && all.announced && all.announcedComplete && c.hasHomeApps() && c.everyAppWasCovered() {
+	if all := c.apps[fleet.AllApps]; all != nil && !all.wasCovered && all.announced && all.announcedComplete && c.Home.hasApps() && c.everyAppWasCovered() {
 		all.wasCovered = true
 		out[fleet.AllApps] = c.build(fleet.AllApps)
 	}
 	return c.narrow(out)
 }
 
-// Work returns how many apps, parts of apps, claims and changes at home the last call of Ready has read.
+// Work returns how many apps, parts of apps and claims the last call of Ready has read.
 // It includes the unconfirmed machines that Probe has reviewed since the call before.
 func (c *Core) Work() int { return c.work }
 
@@ -52,13 +51,13 @@ func (c *Core) build(name string) *App {
 	if a == nil {
 		return nil
 	}
-	out := &App{Whole: a.everAnnounced, StaleSince: a.home.staleSince, Idle: a.home.held, HeldAtHome: a.home.hasHeld}
+	out := &App{Whole: a.everAnnounced, StaleSince: a.home.staleSince}
 	claims, current := 0, a.chosen.regionsVersion == c.regions.version
 	for region, p := range a.parts { // in any order
 		if region != c.Place.Home {
 			out.StaleSince = earlier(out.StaleSince, p.staleSince)
 		}
-		if p.held > 0 && c.mayUse(region) {
+		if p.held > 0 && c.mayUse(region) && !c.Home.takesFromNode(region) {
 			out.Idle += p.held
 		}
 		claims += len(p.claims)
@@ -73,7 +72,7 @@ func (c *Core) build(name string) *App {
 	out.Idle += a.chosen.idle
 	out.Covered = c.complete(a, false) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
 	if len(out.Endpoints) == 0 && name != fleet.AllApps {
-		out.ComingSince = a.comingSince()
+		out.ComingSince = a.comingSince(c.Home)
 		if !out.Covered {
 			out.StaleSince = earlier(out.StaleSince, c.unprovenSince(a))
 		}

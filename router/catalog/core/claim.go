@@ -7,10 +7,12 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/content"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 // claim is one worker's claim for a machine. A catalog can have a million claims, so each
@@ -21,8 +23,8 @@ import (
 // flags, and the tags in place of addresses. In the same way, the labels of a machine's routes are in
 // a record before those, and what a hand-over needs is in the very first.
 type claim struct {
-	data       string // worker, id, flags, addresses, metadata if a flag says so, and services
-	listNumber uint32 // number of the last list that contained it
+	data   string         // worker, id, flags, addresses, metadata if a flag says so, and services
+	digest content.Digest // zero unless the proxy tries such rows; not in the file
 
 	// Set by put, so that a pass over a large part need not decode its claims.
 	extraRecords uint8 // before the machine's own
@@ -51,6 +53,7 @@ const (
 	flagDraining     // with flagSuspect: its worker is being drained, and its node may be up
 	flagAsleep       // with flagIdle: see endpoint.IsAsleep
 	flagUnready      // with flagIdle: it is Gone, see endpoint.Of
+	flagDisplaced
 
 	flagsOfCandidates   = flagRoutable | flagFailing | flagUnready
 	flagsOfExtraRecords = flagMove | flagRoutes | flagTraits
@@ -59,16 +62,18 @@ const (
 )
 
 // claimOf encodes a machine. Of one that the proxy may not use, it keeps only the key and the hand-over.
-func (c *Core) claimOf(region string, m *regionv1.Machine) string {
+func (c *Core) claimOf(region string, m *regionv1.Machine, decoded *endpoint.Decoded) string {
 	key := appendKey(make([]byte, 0, 128), m.GetWorker(), m.GetId()) // on the stack
 	b := append(make([]byte, 0, 256), key...)                        // likewise
 	if c.Place.Home != "" {
 		b = appendMove(b, string(key), m)
 	}
-	if !c.Place.MayUse(region, trait.HomeOnly(m.GetMetadata())) {
-		m = &regionv1.Machine{Worker: m.GetWorker(), Id: m.GetId()}
+	traits := decoded.Traits
+	if !c.Place.MayUse(region, traits.HomeOnly) {
+		return string(append(b, 0, 0, 0)) // no flags, addresses or services
 	}
-	e, candidate := endpoint.WithoutServices(m)
+	e := &decoded.Endpoint
+	candidate := decoded.Candidate
 	flags := uint64(0)
 	for i, set := range []bool{
 		candidate && !e.Failing, e.Warning, e.Suspect, e.Contested, e.Moving,
@@ -87,7 +92,7 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 	if e.Expired {
 		flags |= flagExpired
 	}
-	if candidate && trait.RefusesLastResort(m.GetMetadata()) {
+	if candidate && !traits.IsLastResort() {
 		flags |= flagNoLastResort
 	}
 	if m.GetDraining() && !e.Expired {
@@ -96,15 +101,18 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 	if e.Gone {
 		flags |= flagUnready
 	}
-	asleep := endpoint.IsAsleep(m)
+	if m.GetDisplacedBy() != "" {
+		flags |= flagDisplaced
+	}
+	asleep := decoded.Asleep
 	if asleep {
 		flags |= flagAsleep
 	}
-	if !c.KeepRoutes && candidate && len(c.lastLabels.of(m.GetMetadata())) > 0 {
+	if !c.KeepRoutes && candidate && len(traits.Routes) > 0 {
 		flags |= flagHasRoute
 	}
-	if labels := c.labelsOf(m); len(labels) > 0 {
-		b = appendStrings(binary.AppendUvarint(b, flagRoutes), labels)
+	if c.KeepRoutes && m.GetCurrent() && len(traits.Routes) > 0 {
+		b = appendStrings(binary.AppendUvarint(b, flagRoutes), traits.Routes)
 		b = append(append(b, 0), key...) // no services
 	}
 	if (candidate || asleep || e.Gone) && (e.Weight > 1 || len(e.Tags) > 0) {
@@ -170,7 +178,7 @@ func (c claim) machineAfter() (flags uint64, rest fields, extraRecords int) {
 	}
 }
 
-// key returns what keyOf returned for the claim's machine.
+// key returns the prefix of a claim that identifies it. No key is a prefix of another one.
 func (c claim) key() string {
 	rest := fields(c.data)
 	rest.string()
@@ -178,14 +186,13 @@ func (c claim) key() string {
 	return c.data[:len(c.data)-len(rest)]
 }
 
-// keyOf returns the prefix of a claim that identifies it. No key is a prefix of another
-// one.
-func keyOf(m interface {
-	GetWorker() string
-	GetId() string
-}) string {
-	return keyOfNames(m.GetWorker(), m.GetId())
+// name returns the key's two names. They share the claim's memory.
+func (c claim) name() follow.Key {
+	f := fields(c.data)
+	return follow.Key{Worker: fleet.Worker(f.string()), ID: fleet.MachineID(f.string())}
 }
+
+func encodeKey(k follow.Key) string { return keyOfNames(string(k.Worker), string(k.ID)) }
 
 func keyOfNames(worker, id string) string {
 	b := make([]byte, 0, 128) // on the stack
@@ -251,7 +258,7 @@ func (p *part) version(key string) string {
 func (p *part) put(key string, c claim) (changed bool) {
 	i, ok := p.find(key)
 	if ok && p.claims[i].data == c.data {
-		p.claims[i].listNumber = c.listNumber
+		p.claims[i].digest = c.digest
 		return false
 	}
 	flags, _, extraRecords := c.machineAfter()
@@ -268,11 +275,14 @@ func (p *part) put(key string, c claim) (changed bool) {
 	return true
 }
 
-func (p *part) remove(key string) {
-	if i, ok := p.find(key); ok {
+// remove reports whether the part had the claim.
+func (p *part) remove(key string) bool {
+	i, ok := p.find(key)
+	if ok {
 		p.noteEdit(key, p.claims[i].data)
 		p.claims = slices.Delete(p.claims, i, i+1)
 	}
+	return ok
 }
 
 // fields decodes a claim.

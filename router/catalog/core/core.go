@@ -2,14 +2,14 @@
 // sends, by app and region, and builds the ordered endpoints of each app. Package catalog
 // and the simulations drive it.
 //
-// With a home, the home's machines come from one of its nodes, and the router can only delay
-// them: see StepNode and StepHome.
+// With a home, the home's machines come from one of its nodes: see Home. A proxy that checks itself tries
+// new rows, and withholds those that have killed it: see package trial.
 //
 // A machine is removed only on its region's word: it ended, a complete list of a live
 // region lacks it, or the app provably left the region. A stream that begins, ends or
 // reports a lost region removes nothing. An operator's removal of a region removes all its machines.
 // A machine that has ended, moved or lost its address comes back only by a newer word of its
-// worker: see package departure.
+// worker: see package follow.
 //
 // A change in a large app decodes only the machines that it concerns, and copies the list of the
 // others: see ledger.
@@ -25,7 +25,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/trial"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 // Service is one port of a machine.
@@ -48,7 +49,6 @@ type App struct {
 	Covered     bool       // every region is accounted for
 	WasCovered  bool       // Covered was true once, or the app is from the last-good file
 	Whole       bool       // every region has answered once, or did not answer in time
-	HeldAtHome  bool       // a change in the home is held back or denied
 	ComingSince time.Time  // since when a machine is known to be on its way; zero if none is, or if there are endpoints
 	StaleSince  time.Time  // since when the data of some region is outdated; zero if none is
 }
@@ -61,7 +61,15 @@ type Core struct {
 	Domains      []string       // as in route.Edge
 	MaxForeign   int            // as in route.Edge
 	Place        endpoint.Place // of the proxy
-	AliveWithin  time.Duration  // as in catalog.Config
+
+	Home   *Home
+	Trials *trial.Trials // see TryRows
+
+	start, now time.Time            // of the first event and of the last
+	reviewAt   time.Time            // when the followers' doubts are judged again
+	followers  map[string]*follower // by region
+	positions  follow.Positions     // of the router's status that is being processed
+	restart    bool                 // see NeedsRestart
 
 	regions           regionSettings
 	spills            map[string]int // see setSpill
@@ -72,20 +80,17 @@ type Core struct {
 	listOutdatedSince time.Time                          // zero while the list of regions is current
 	dirty             map[string]struct{}                // apps that changed since the last call of Ready
 	work              int                                // see Work
-	lastLabels        labelCache
-	removals          removals
-	trial             trial
-	past              past
-	scope             scope  // unused without Narrow
-	routes            routes // unused without KeepRoutes
-	home              home   // unused without Place.Home
-	probes            probes // unused without ProbeMachines
+	lastTraits        traitCache
+	removals          map[string]int64 // see setRemovals
+	scope             scope            // unused without Narrow
+	routes            routes           // unused without KeepRoutes
+	probes            probes           // unused without ProbeMachines
 }
 
 type app struct {
 	parts             map[string]*part
 	announced         bool // the router sent AppSynced on this stream
-	everAnnounced     bool // the router sent AppSynced on any stream, and the home has answered; see also showHome
+	everAnnounced     bool // the router sent AppSynced on any stream, and the home has answered; see also Home.show
 	wasCovered        bool // see App.WasCovered
 	ranAtHome         bool // it has had a started machine in the home, and has not gone to sleep there, so traffic abroad is a spill
 	spillFault        spillFault
@@ -120,73 +125,74 @@ func (ch *choice) arranged() []Endpoint {
 
 // part holds the machines of an app in one region.
 type part struct {
-	claims       []claim // sorted by key
+	claims []claim // sorted by key
+	marks  follow.Marks
+
+	// What the router has said. At home, it says so also while the claims come from a node.
 	state        clusterv1.CoverageState
 	staleSince   time.Time     // when it was last current; zero while it is
-	listNumber   uint32        // number of the last list that the region began
-	listed       bool          // that list began on this stream
+	listed       bool          // the router has begun a list on this stream
 	synced       bool          // the region has confirmed the claims on this stream
 	waits        bool          // it is stale only because the router keeps changes back
-	hasStatus    bool          // the router has sent one since that list or this stream began
 	isChosen     bool          // the app's choice has seen each of its claims
 	wasSilent    bool          // isSilent at the time of that choice
 	held         uint32        // machines that the router keeps out of the list
+	readyAt      time.Duration // since Core.start: when the part last became synced and heard
 	heldSince    time.Time     // when held last rose from zero
 	awaitedSince time.Time     // when the region appeared in an announced app; zero once its first list has come or failed
 	unheardAt    time.Duration // of the probes' clock: since when nobody speaks for the region; zero while somebody does
 
-	ledger   *ledger // of the last choice that has read this part; nil for a small app
-	position []byte  // from which the next stream can resume with exactly these claims; nil if it cannot
+	ledger *ledger // of the last choice that has read this part; nil for a small app
 }
 
 // New returns an empty Core. Endpoints in regions of locality come first.
 func New(locality string) *Core {
-	return &Core{
+	c := &Core{
 		Place: endpoint.Place{Locality: locality}, regions: newRegionSettings(), apps: map[string]*app{}, spills: map[string]int{},
 		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
-		home: newHome(), routes: newRoutes(),
+		followers: map[string]*follower{}, removals: map[string]int64{}, routes: newRoutes(),
+	}
+	c.Home = &Home{c: c, listed: map[string]listing{}, due: map[string]struct{}{}}
+	c.TryRows(trial.Config{})
+	return c
+}
+
+// TryRows replaces Trials. It sets the configuration's Catalog. Call it before the first Step or Load.
+func (c *Core) TryRows(cfg trial.Config) {
+	cfg.Catalog = served{c}
+	c.Trials = trial.New(cfg)
+}
+
+// TickEvery is the time between two calls of Tick.
+const TickEvery = 100 * time.Millisecond
+
+func (c *Core) advance(now time.Time) {
+	c.now = now
+	if c.start.IsZero() {
+		c.start = now
 	}
 }
 
-// Connected must be called when a stream to a router begins.
-func (c *Core) Connected() {
-	c.scope.filters = true
-	c.endRouterStream()
-	clear(c.otherStates)
-	clear(c.uncoveredSince)
-	c.updateHome()
-	c.trial.reset()
-	c.setListOutdated(time.Time{})
-}
-
-// Lost must be called when the stream ended. All data counts as outdated from now on.
-func (c *Core) Lost(now time.Time) {
-	c.endRouterStream()
-	if c.Place.Home != "" {
-		c.loseRouter(now)
-		c.trial.reset()
-	}
-	for name, a := range c.apps { // in any order
-		if a.announced {
-			a.announced, c.dirty[name] = false, struct{}{}
+// NeedsTick reports whether Tick has something to do.
+func (c *Core) NeedsTick() bool {
+	for _, f := range c.followers { // in any order
+		if !f.IsSettled() {
+			return true
 		}
-		for _, p := range a.parts { // in any order
-			p.lose(now)
-		}
-		c.probes.markDue(name)
 	}
+	return c.Home.needsTick()
 }
 
-// lose marks a part as outdated, because its stream has ended.
-func (p *part) lose(now time.Time) {
-	p.listed = false
-	p.synced = false
-	p.hasStatus = false
-	p.waits = false
-	p.awaitedSince = time.Time{}
-	p.heldSince = time.Time{}
-	if p.staleSince.IsZero() {
-		p.staleSince = now
+// Tick lets time pass.
+func (c *Core) Tick(now time.Time) {
+	c.advance(now)
+	c.Home.tick()
+	if now.Before(c.reviewAt) {
+		return
+	}
+	c.reviewAt = now.Add(time.Second)
+	for _, region := range slices.Sorted(maps.Keys(c.followers)) {
+		c.followers[region].Review()
 	}
 }
 
@@ -196,164 +202,44 @@ func (c *Core) changeAll() {
 	}
 }
 
+func (c *Core) appOrNew(name string) *app {
+	if c.apps[name] == nil {
+		c.apps[name] = &app{parts: map[string]*part{}, onlyHome: true}
+		c.dirty[name] = struct{}{}
+	}
+	return c.apps[name]
+}
+
 // Forget removes an app that the router is no longer asked for. Its machines at home stay for as long as
 // a node lists them.
-func (c *Core) Forget(name string) {
-	if ha := c.home.apps[name]; ha != nil && ha.nodeListed {
-		ha.routerView = routerView{told: part{listNumber: ha.told.listNumber}}
-	} else if ha != nil {
-		c.home.forget(name)
-	}
-	c.forgetAbroad(name)
-}
+func (c *Core) Forget(name string) { c.forget(name, false) }
 
-// forgetAbroad removes what the router has said about an app outside the home.
-func (c *Core) forgetAbroad(name string) {
+// forget is Forget. ended says that the app may have left the fleet.
+func (c *Core) forget(name string, ended bool) {
 	a := c.apps[name]
-	c.forgetApp(name)
-	if a != nil && c.home.apps[name] != nil {
-		c.apps[name] = &app{parts: map[string]*part{}, onlyHome: true, everAnnounced: a.everAnnounced, wasCovered: a.wasCovered, ranAtHome: a.ranAtHome}
-		c.home.due[name] = struct{}{}
+	if a == nil {
+		return
 	}
-}
-
-func (c *Core) forgetApp(name string) {
+	_, isListed := c.Home.listed[name]
+	staysHome := isListed && c.Home.fromNode
+	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
+		if s := c.storeOf(name, region); s.followsNode() && staysHome {
+			s.prune()
+		} else {
+			s.drop(ended)
+		}
+	}
 	delete(c.apps, name)
 	c.setSpill(name, 0)
 	c.routes.setClaims(name, appClaims{})
 	c.dirty[name] = struct{}{}
+	if staysHome {
+		c.apps[name] = &app{parts: a.parts, onlyHome: true, everAnnounced: a.everAnnounced, wasCovered: a.wasCovered, ranAtHome: a.ranAtHome}
+		c.Home.due[name] = struct{}{}
+	}
 }
 
 // Apps returns the names of all apps, sorted.
 func (c *Core) Apps() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return name == fleet.AllApps })
-}
-
-// Step processes one message of Watch.
-func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
-	if end := resp.GetBatchEnd(); end != nil {
-		c.trial.asked = end.GetBatch()
-	}
-	if c.Place.Home != "" && c.stepWatch(resp, now) {
-		return
-	}
-	if resp.GetOnTrial() {
-		c.trial.noteChange(resp.GetApp(), false, now)
-	}
-	if resp.GetApp() == "" {
-		if st := resp.GetStatus(); st != nil {
-			c.setRegionState(st.GetCoverage(), now)
-		}
-		if l := resp.GetRegionList(); l != nil {
-			c.Regions(l.GetRegions())
-			c.setRemovals(l.GetRemovals())
-		}
-		if l := resp.GetList(); l.GetCurrent() {
-			c.setListOutdated(time.Time{})
-		} else if l != nil {
-			c.setListOutdated(ago(now, l.GetAgeMs()))
-		}
-		return
-	}
-	if resp.GetLeft() != nil {
-		c.forgetAbroad(resp.GetApp())
-		return
-	}
-	a := c.apps[resp.GetApp()]
-	if resp.GetBookmark() != nil {
-		if a != nil && a.parts[resp.GetRegion()] != nil {
-			a.parts[resp.GetRegion()].setPosition(resp)
-		}
-		return
-	}
-	if a == nil {
-		a = &app{parts: map[string]*part{}}
-		c.apps[resp.GetApp()] = a
-	}
-	a.onlyHome = false
-	if resp.GetMachine() == nil {
-		c.dirty[resp.GetApp()] = struct{}{}
-	}
-	if e := resp.GetAppSynced(); e != nil {
-		c.appSynced(resp.GetApp(), e, now)
-		return
-	}
-	p := a.parts[resp.GetRegion()]
-	if p == nil {
-		p = &part{staleSince: now}
-		if a.announced {
-			p.awaitedSince = now
-		}
-		a.parts[resp.GetRegion()] = p
-	}
-	at := appRegion{resp.GetApp(), resp.GetRegion()}
-	switch e := resp.GetEvent().(type) {
-	case *routerv1.WatchResponse_Reset_:
-		p.listNumber, p.listed = p.listNumber+1, true
-		p.synced = false
-		p.hasStatus = false
-		delete(c.past.outdated, at)
-	case *routerv1.WatchResponse_Machine, *routerv1.WatchResponse_Gone:
-		c.hearAbroad(p, resp, now)
-	case *routerv1.WatchResponse_Held:
-		if i, ok := p.find(keyOf(e.Held)); ok {
-			p.claims[i].listNumber = p.listNumber
-		}
-	case *routerv1.WatchResponse_Synced:
-		p.awaitedSince = time.Time{}
-		p.synced = true
-		if p.state == clusterv1.CoverageState_COVERAGE_STATE_LIVE && p.listed {
-			c.removeMissing(at, p, false)
-		}
-	case *routerv1.WatchResponse_Status:
-		if p.held == 0 {
-			p.heldSince = now
-		}
-		p.held, p.waits = e.Status.GetHeld(), e.Status.GetWaits()
-		p.setCoverage(e.Status.GetCoverage(), now)
-		if p.state == clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
-			c.prunePart(at)
-		}
-		c.reviewOutdated(at, now)
-	}
-	p.setPosition(resp)
-}
-
-// setPosition stores the position of a message. A message that changes claims and has no
-// position makes the old position useless.
-func (p *part) setPosition(resp *routerv1.WatchResponse) {
-	switch resp.GetEvent().(type) {
-	case *routerv1.WatchResponse_Reset_, *routerv1.WatchResponse_Machine, *routerv1.WatchResponse_Gone:
-		p.position = nil
-	}
-	if len(resp.GetPosition()) > 0 {
-		p.position = resp.GetPosition()
-	}
-}
-
-// Position returns the positions of the given apps, from which the next Watch can resume, in at most
-// limit bytes. Apps that do not fit are sent anew.
-func (c *Core) Position(apps []string, limit int) (out []byte) {
-	for _, name := range apps {
-		a := c.apps[name]
-		if a == nil {
-			continue
-		}
-		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
-			if p := a.parts[region].position; len(out)+len(p) <= limit {
-				out = append(out, p...)
-			}
-		}
-	}
-	return out
-}
-
-// HomePosition is Position for WatchHome.
-func (c *Core) HomePosition(apps []string, limit int) (out []byte) {
-	for _, name := range apps {
-		if ha := c.home.apps[name]; ha != nil && len(out)+len(ha.told.position) <= limit {
-			out = append(out, ha.told.position...)
-		}
-	}
-	return out
 }

@@ -12,7 +12,6 @@ import (
 // setCoverage stores the new coverage of an app in one region.
 func (p *part) setCoverage(cov *clusterv1.Coverage, now time.Time) {
 	p.state = cov.GetState()
-	p.hasStatus = true
 	switch p.state {
 	case clusterv1.CoverageState_COVERAGE_STATE_LIVE:
 		p.staleSince = time.Time{}
@@ -43,27 +42,28 @@ func earlier(a, b time.Time) time.Time {
 // appSynced processes AppSynced. It removes the parts of regions that provably do not run the
 // app or no longer exist.
 func (c *Core) appSynced(name string, e *routerv1.AppSynced, now time.Time) {
-	a := c.apps[name]
+	a := c.appOrNew(name)
+	c.dirty[name] = struct{}{}
+	a.onlyHome = false
 	a.announced = true
 	a.announcedComplete = e.GetComplete()
 	a.everAnnounced = a.everAnnounced || c.Place.Home == ""
 	a.regions = nil
 	for _, cov := range e.GetCoverage() {
 		a.regions = append(a.regions, cov.GetRegion())
-		if cov.GetRegion() == c.Place.Home {
-			continue
-		}
-		if cov.GetState() == clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
-			c.prunePart(appRegion{name, cov.GetRegion()})
+		if cov.GetState() == clusterv1.CoverageState_COVERAGE_STATE_PRUNED && a.parts[cov.GetRegion()] != nil {
+			c.storeOf(name, cov.GetRegion()).prune()
 		}
 		if _, told := c.otherStates[cov.GetRegion()]; !told && !covered(cov.GetState()) && a.parts[cov.GetRegion()] == nil {
 			c.setUncovered(cov, now)
 		}
 	}
 	if a.announcedComplete && len(a.regions) > 0 {
-		maps.DeleteFunc(a.parts, func(region string, _ *part) bool {
-			return region != c.Place.Home && !slices.Contains(a.regions, region)
-		})
+		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
+			if !slices.Contains(a.regions, region) {
+				c.storeOf(name, region).prune()
+			}
+		}
 	}
 }
 
@@ -106,7 +106,7 @@ func (c *Core) complete(a *app, mayWait bool) bool {
 	if !a.announced || len(a.regions) == 0 || !c.listOutdatedSince.IsZero() {
 		return false
 	}
-	if c.Place.Home != "" && !a.home.covered && !(mayWait && a.home.waits) {
+	if c.Place.Home != "" && !a.home.covered {
 		return false
 	}
 	for _, region := range a.regions {
@@ -129,7 +129,7 @@ func (c *Core) isSilent(a *app, region string) bool {
 	if region == c.Place.Home {
 		return a.home.silent
 	}
-	return c.home.router.silent || a.parts[region].isSilent()
+	return c.Home.router.silent || a.parts[region].isSilent()
 }
 
 // isSilent reports whether the region does not answer for the app.
@@ -139,9 +139,11 @@ func (p *part) isSilent() bool {
 
 // comingSince returns when the router last showed that a machine is on its way: it began to
 // watch a new region for the app, or to keep a machine out of the list. It is zero if none is.
-func (a *app) comingSince() (since time.Time) {
-	since = a.home.comingSince
-	for _, p := range a.parts { // in any order
+func (a *app) comingSince(h *Home) (since time.Time) {
+	for region, p := range a.parts { // in any order
+		if h.takesFromNode(region) {
+			continue
+		}
 		if p.awaitedSince.After(since) {
 			since = p.awaitedSince
 		}

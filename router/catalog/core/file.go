@@ -10,6 +10,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
@@ -25,15 +26,15 @@ var ErrFile = errors.New("the file of saved routes is unusable")
 // not answered for yet: their machines would look like all of them. It also leaves out apps
 // of which no machine is known while a region is silent: they would look like apps without
 // machines.
-func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
-	c.updateHome()
+func (c *Core) Append(b []byte, fleetName string, current time.Time) []byte {
+	c.Home.update()
 	begin := len(b)
 	b = append(slices.Grow(b, c.fileSize()), magic...)
-	b = varint.AppendString(b, fleet)
+	b = varint.AppendString(b, fleetName)
 	b = binary.AppendVarint(b, current.UnixMilli())
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return !c.apps[name].worthSaving() || c.scope.hidden[name] })
 	b = binary.AppendUvarint(b, uint64(len(names)))
-	removals := maps.Clone(c.removals.numbers)
+	removals := maps.Clone(c.removals)
 	for _, name := range names {
 		a := c.apps[name]
 		b = varint.AppendString(b, name)
@@ -95,10 +96,10 @@ func (c *Core) appendPart(b []byte, region string, p *part, removals map[string]
 	return b
 }
 
-// Load replaces the content by that of a last-good file. An empty fleet accepts files of
+// Load replaces the content by that of a last-good file. An empty name accepts files of
 // any fleet. It returns when the content was last current. On an error, which is an
 // ErrFile, it changes nothing.
-func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time, err error) {
+func (c *Core) Load(data []byte, fleetName string, now time.Time) (current time.Time, err error) {
 	if len(data) < len(magic)+8 || string(data[:len(magic)]) != magic {
 		return time.Time{}, fmt.Errorf("%w: it does not begin with %q", ErrFile, magic[:len(magic)-1])
 	}
@@ -112,8 +113,8 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 	if current.After(now) {
 		current = now // the clock was set back: the age counts from now
 	}
-	if d.Err == nil && fleet != "" && of != fleet {
-		return time.Time{}, fmt.Errorf("%w: it belongs to fleet %q, not %q", ErrFile, of, fleet)
+	if d.Err == nil && fleetName != "" && of != fleetName {
+		return time.Time{}, fmt.Errorf("%w: it belongs to fleet %q, not %q", ErrFile, of, fleetName)
 	}
 	apps := map[string]*app{}
 	regions := newRegionSettings()
@@ -140,12 +141,13 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 	}
 	c.apps = apps
 	c.regions = regions
-	c.removals.numbers = removals
+	c.removals = removals
+	c.Home.allDue = true
 	c.dropListWithoutLabels()
 	for name, a := range apps { // in any order
 		c.dirty[name] = struct{}{}
-		if p := a.parts[c.Place.Home]; p != nil && c.Place.Home != "" {
-			c.home.load(name, p)
+		for region, p := range a.parts { // in any order
+			p.marks = c.follower(region).Recall(fleet.App(name))
 		}
 	}
 	return current, nil

@@ -1,156 +1,182 @@
 package core
 
 import (
-	"math"
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// A catalog with a home has one list of the home's machines: the one that it serves. A change of a
-// machine takes two steps to get there:
-//
-//	believed  chooses the source: a ready node of the home, or else whoever has the latest news
-//	release   lets the change through, once the router says go or a second has passed without a verdict
-//
-// Only a machine on which the list, the node and the router differ needs more than its claim: see machine.
+// Home is the state of a Core's home region. Its machines have one source at a time, whose changes apply at
+// once: a ready node of the home, or else the router. Without Place.Home, it does nothing.
+type Home struct {
+	c *Core
 
-// TickEvery is the time between two calls of Tick.
-const TickEvery = 100 * time.Millisecond
+	fromNode bool // the source is the node
+	node     nodeLink
+	router   routerLink
+	start    start
+	fallback string // see updateFallback
 
-const (
-	// applyAfter is how long a change waits for a verdict. No change waits once the router has been
-	// gone for that long.
-	applyAfter = time.Second
-
-	// connectWithin replaces applyAfter for the first attempt to connect, so that a proxy which starts
-	// hears of the holds.
-	connectWithin = 2 * time.Second
-
-	// silentAfter is how long foreign regions keep their share of the traffic without a router. A
-	// router's restart takes less.
-	silentAfter = 10 * time.Second
-
-	// trustAfter is how long a source that calls itself current may be behind the catalog. After that, the
-	// writes that it lacks count as lost.
-	trustAfter = 30 * time.Second
-
-	maxStep = 250 * time.Millisecond // see advanceHome
-	never   = time.Duration(math.MaxInt64)
-)
-
-// home is the state of a Core's home region.
-type home struct {
-	now   time.Time     // of the latest event
-	clock time.Duration // since the first event: see advanceHome
-
-	node      nodeLink
-	router    routerLink
-	positions positions
-	start     start
-	fallback  string // see updateFallback
-
-	work int // see Core.Work
-
-	apps    map[string]*homeApp
-	due     map[string]struct{}      // apps that updateHome must look at
-	allDue  bool                     // a link has changed
-	timed   map[string]time.Duration // when time alone makes an app due
-	waiting map[string]struct{}      // apps with a change that is not held
-	held    map[string]struct{}      // apps with a change that is
-	lapsed  map[string]struct{}      // apps that serve a change without the router's go
-	first   map[string]struct{}      // apps whose first list waits for its verdicts
-
-	withUnlisted map[string]struct{} // apps with an unlisted machine, while the node is not ready
+	listed map[string]listing  // the apps that a node has listed, and still watches
+	due    map[string]struct{} // apps that update must look at
+	allDue bool                // a link has changed
 }
 
-func newHome() home {
-	return home{
-		positions: newPositions(), router: routerLink{awaitedUntil: connectWithin},
-		apps: map[string]*homeApp{}, due: map[string]struct{}{}, timed: map[string]time.Duration{},
-		waiting: map[string]struct{}{}, held: map[string]struct{}{}, lapsed: map[string]struct{}{}, first: map[string]struct{}{},
-		withUnlisted: map[string]struct{}{},
+// routerLink is the state of the router's stream, as far as the home depends on it.
+type routerLink struct {
+	connected bool // it has sent a message
+	seesHome  bool // its last word about an app at home was current
+	relists   bool // the stream ends only so that it lists the home anew
+	gone      bool // it has failed, or has not answered soon after the start
+	silent    bool // it has not been connected for patience.Router
+	lostAt    time.Time
+}
+
+// takesFromNode reports whether a region is the home, and its machines come from a node.
+func (h *Home) takesFromNode(region string) bool { return h.fromNode && region == h.c.Place.Home }
+
+// Direct reports whether the catalog has a node of its home, and no router.
+func (h *Home) Direct() bool { return h.node.heard && h.router.gone }
+
+// prefersNode reports whether the node is the best source. One that is not ready is better than a router that
+// cannot see the home: a region must be able to start with everything outside it down.
+func (h *Home) prefersNode() bool { return h.node.answers() && (h.node.ready || !h.router.seesHome) }
+
+// chooseSource changes the source if there is a better one. The new one must then list every app anew, unless
+// its stream has just begun.
+func (h *Home) chooseSource(nodeIsNew bool) {
+	c := h.c
+	fromNode := h.prefersNode() || h.fromNode && c.now.Sub(h.node.leftAt) < patience.Node
+	if fromNode != h.fromNode || fromNode && nodeIsNew {
+		c.follower(c.Place.Home).SourceChanged()
+	}
+	if fromNode == h.fromNode {
+		return
+	}
+	h.fromNode = fromNode
+	h.allDue = true
+	h.node.relists = fromNode && !nodeIsNew
+	if !fromNode && h.router.connected {
+		h.router.relists = true
+		c.restart = true
 	}
 }
 
-// advanceHome sets the time. While a change or a check is timed, a stall of this process counts as
-// maxStep at most: the verdicts of that time are still unread, and the check has not run either.
-func (c *Core) advanceHome(now time.Time) {
-	h := &c.home
-	if !h.now.IsZero() {
-		step := max(now.Sub(h.now), 0)
-		if len(h.waiting) > 0 || c.trial.checking {
-			step = min(step, maxStep)
-		}
-		h.clock += step
-	}
-	h.now = now
-}
-
-// NeedsTick reports whether Tick has something to do.
-func (c *Core) NeedsTick() bool {
-	h := &c.home
-	awaitsNode := !h.node.isSource() && h.fallback == ""
-	return c.Place.Home != "" && (len(h.timed) > 0 || awaitsNode || h.router.isTimed() || !h.start.overdue || c.trial.isTimed())
-}
-
-// Tick lets time pass.
-func (c *Core) Tick(now time.Time) {
-	c.advanceHome(now)
-	h := &c.home
-	h.start.overdue = h.clock >= settleAfter
-	for name, at := range h.timed { // in any order
-		if at <= h.clock {
-			h.due[name] = struct{}{}
-		}
-	}
-	c.tickRouter()
-	c.tickCheck()
-	c.updateFallback()
-}
-
-// Direct reports whether the catalog takes changes from a node of its home without a canary: no router
-// is there, or its verdict on a change has not come in time.
-func (c *Core) Direct() bool {
-	return c.home.node.heard && (c.home.router.gone || len(c.home.lapsed) > 0)
-}
-
-// updateHome brings the served machines of the home up to date. Call it before the apps are read.
-func (c *Core) updateHome() {
-	h := &c.home
+// noteRouter must be called with each message of a router.
+func (h *Home) noteRouter(resp *routerv1.WatchResponse) {
+	c := h.c
 	if c.Place.Home == "" {
+		return
+	}
+	if r := &h.router; !r.connected {
+		if r.silent {
+			c.changeAll()
+		}
+		*r = routerLink{connected: true, seesHome: r.seesHome}
+		h.allDue = true
+	}
+	switch e := resp.GetEvent().(type) {
+	case *routerv1.WatchResponse_AppSynced, *routerv1.WatchResponse_Left:
+		h.due[resp.GetApp()] = struct{}{}
+	case *routerv1.WatchResponse_List:
+		h.allDue = true
+	case *routerv1.WatchResponse_Status:
+		switch {
+		case resp.GetRegion() != c.Place.Home:
+		case resp.GetApp() == "":
+			h.allDue = true
+		default:
+			h.noteCoverage(e.Status.GetCoverage())
+		}
+	}
+}
+
+// noteCoverage takes the router's coverage of an app at home.
+func (h *Home) noteCoverage(cov *clusterv1.Coverage) {
+	switch cov.GetState() {
+	case clusterv1.CoverageState_COVERAGE_STATE_LIVE:
+		h.router.seesHome = true
+	case clusterv1.CoverageState_COVERAGE_STATE_STALE, clusterv1.CoverageState_COVERAGE_STATE_UNREACHABLE:
+		h.router.seesHome = false
+	}
+	h.chooseSource(false)
+}
+
+func (h *Home) loseRouter() {
+	r := &h.router
+	if h.c.Place.Home == "" {
+		return
+	}
+	if r.connected {
+		r.lostAt = h.c.now
+	}
+	*r = routerLink{seesHome: r.seesHome && r.relists, gone: !r.relists, silent: r.silent, lostAt: r.lostAt}
+	h.allDue = true
+	h.chooseSource(false)
+}
+
+// lacksRouter reports whether no router answers, or the router knows no region.
+func (h *Home) lacksRouter() bool {
+	return h.router.gone || len(h.c.otherStates) == 0 && !h.c.listOutdatedSince.IsZero()
+}
+
+func (h *Home) needsTick() bool {
+	awaitsNode := !h.node.isReady() && h.fallback == ""
+	awaitsRouter := !h.router.connected && !h.router.silent
+	return h.c.Place.Home != "" && (awaitsNode || awaitsRouter || h.fromNode != h.prefersNode() || !h.start.overdue)
+}
+
+func (h *Home) tick() {
+	c := h.c
+	if c.Place.Home == "" {
+		return
+	}
+	h.start.overdue = c.now.Sub(c.start) >= patience.Start
+	if r := &h.router; !r.connected {
+		lostFor := c.now.Sub(cmp.Or(r.lostAt, c.start))
+		if !r.gone && lostFor >= patience.FirstAnswer {
+			r.gone = true
+			h.allDue = true
+		}
+		if !r.silent && lostFor >= patience.Router {
+			r.silent = true
+			c.changeAll()
+		}
+	}
+	h.chooseSource(false)
+	h.updateFallback()
+}
+
+// update brings the coverage of the apps at home up to date. Call it before the apps are read.
+func (h *Home) update() {
+	c := h.c
+	if c.Place.Home == "" {
+		h.due = map[string]struct{}{}
 		return
 	}
 	if h.allDue {
 		h.allDue = false
-		for name := range h.apps { // in any order
+		for name := range h.listed { // in any order
 			h.due[name] = struct{}{}
 		}
 		for name := range c.apps { // in any order
 			h.due[name] = struct{}{}
 		}
 	}
-	c.findRivals()
 	if len(h.due) > 0 {
-		for name := range h.due { // in any order
-			if ha := h.apps[name]; ha != nil {
-				c.updateApp(name, ha)
-			}
+		for _, name := range slices.Sorted(maps.Keys(h.due)) {
 			if name != fleet.AllApps {
-				c.showHome(name)
+				h.show(name)
 				c.probes.markDue(name)
 			}
 		}
 		h.due = map[string]struct{}{} // a cleared map would keep its size
 	}
-	c.advanceStart()
-}
-
-// mark adds a name to a set, or removes it.
-func mark(set map[string]struct{}, name string, member bool) {
-	if member {
-		set[name] = struct{}{}
-	} else {
-		delete(set, name)
-	}
+	h.advanceStart()
 }

@@ -1,26 +1,20 @@
 package core
 
 import (
-	"time"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-)
-
-// After its start, a catalog with a home waits only so long for other regions.
-const (
-	answerAfter = time.Second      // until it gives first answers
-	settleAfter = 10 * time.Second // until those may replace what a proxy has from before
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
 // start is the progress of a catalog with a home towards its first answers.
 type start struct {
-	overdue  bool // settleAfter has passed
+	overdue  bool // patience.Start has passed
 	answered bool // the apps that were watched at the start have an answer
 	settled  bool
 }
 
 // Settled reports whether the home was covered, and the other regions have had their time.
-func (c *Core) Settled() bool { return c.home.start.settled }
+func (h *Home) Settled() bool { return h.start.settled }
 
 func (c *Core) answer(name string) *app {
 	a := c.appOrNew(name)
@@ -29,30 +23,28 @@ func (c *Core) answer(name string) *app {
 	return a
 }
 
-func (c claim) isRoutable() bool {
-	flags, _ := c.machine()
-	return flags&flagRoutable != 0
-}
-
-// hasHomeApps reports whether the catalog has the first list of every app of its home, if it has a home.
-func (c *Core) hasHomeApps() bool {
-	return c.Place.Home == "" || len(c.home.first) == 0 && c.homeStatusOf(nil).answered
+// hasApps reports whether the catalog has the first list of every app of its home, if it has a home.
+func (h *Home) hasApps() bool {
+	if h.c.Place.Home == "" || h.node.listedAll {
+		return true
+	}
+	all := h.c.apps[fleet.AllApps]
+	return !h.fromNode && all != nil && all.announced
 }
 
 // advanceStart ends the waits for other regions.
-func (c *Core) advanceStart() {
-	h := &c.home
+func (h *Home) advanceStart() {
+	c := h.c
 	s := &h.start
 	all := c.apps[fleet.AllApps]
-	if all != nil && all.announced && !all.everAnnounced && c.hasHomeApps() {
+	if all != nil && all.announced && !all.everAnnounced && h.hasApps() {
 		c.answer(fleet.AllApps)
 	}
-	if !s.answered && h.node.synced && len(h.first) == 0 && (c.lacksRouter() || h.clock >= answerAfter) {
+	if !s.answered && h.node.synced && (h.lacksRouter() || c.now.Sub(c.start) >= patience.FirstAnswer) {
 		s.answered = true
-		for name, ha := range h.apps { // in any order
-			if ha.nodeListed {
-				c.answer(name).home = c.homeStatusOf(ha)
-			}
+		for name := range h.listed { // in any order
+			a := c.answer(name)
+			a.home = h.statusOf(a, true)
 		}
 		if h.node.listsAll {
 			all = c.answer(fleet.AllApps)
@@ -61,8 +53,8 @@ func (c *Core) advanceStart() {
 	if s.settled || !s.overdue {
 		return
 	}
-	homeCovered := c.directorySeesHome() && h.router.judges || s.answered && h.node.ready
-	if !homeCovered || !c.lacksRouter() && !c.routerHasAnswered() {
+	homeCovered := h.directorySeesHome() || s.answered && h.node.ready
+	if !homeCovered || !h.lacksRouter() && !h.routerHasAnswered() {
 		return
 	}
 	s.settled = true
@@ -72,12 +64,18 @@ func (c *Core) advanceStart() {
 	c.changeAll()
 }
 
+// directorySeesHome reports whether the router has a current list of the home's apps.
+func (h *Home) directorySeesHome() bool {
+	c := h.c
+	return h.router.connected && c.listOutdatedSince.IsZero() && c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_PRUNED
+}
+
 // routerHasAnswered reports whether the router has said all that it knows about the watched apps.
-func (c *Core) routerHasAnswered() bool {
-	if all := c.apps[fleet.AllApps]; all != nil {
-		return all.announced && c.hasHomeApps()
+func (h *Home) routerHasAnswered() bool {
+	if all := h.c.apps[fleet.AllApps]; all != nil {
+		return all.announced && h.hasApps()
 	}
-	for _, a := range c.apps { // in any order
+	for _, a := range h.c.apps { // in any order
 		if !(a.announced && a.home.answered) && !a.wasCovered {
 			return false
 		}

@@ -11,10 +11,6 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/probe"
 )
 
-// homeUnheardFor is how long the home may be silent before its machines are probed. A change of nodes takes
-// less. Other regions have silentAfter.
-const homeUnheardFor = time.Second
-
 // probes connects a Core to its Prober. The zero value probes nothing.
 type probes struct {
 	prober *probe.Prober
@@ -54,7 +50,7 @@ func (p *probes) markDue(name string) {
 func (c *Core) Probe(now time.Time) (attempts []probe.Attempt, again time.Time) {
 	p := &c.probes
 	p.clock = max(p.clock, now.Sub(p.start))
-	c.updateHome()
+	c.Home.update()
 	wasIdle := p.prober.IsIdle()
 	for _, name := range c.takeDueApps() {
 		c.review(name, now)

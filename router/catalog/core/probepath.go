@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/probe"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 // samplePaths returns a routed port for each region that has one. Apps and machines take turns, so that in
@@ -58,7 +59,7 @@ func (c *Core) sampleOf(name, region, worker string, from int) (probe.Sample, bo
 	p := c.apps[name].parts[region]
 	for i := range p.claims {
 		cl := p.claims[(from+i)%len(p.claims)]
-		if !serves(cl.data) || !cl.hasRoute() || worker != "" && workerOf(cl.data) != worker {
+		if (version{Data: cl.data}).Standing() != follow.Serving || !cl.hasRoute() || worker != "" && string(cl.name().Worker) != worker {
 			continue
 		}
 		e := c.socketsOf(region, cl)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/probe"
 )
 
@@ -31,25 +32,19 @@ func (c *Core) appendTargets(targets []probe.Target, name, region string, now ti
 	heard := c.hears(name, region, now)
 	silent := c.hasBeenUnheard(name, region, heard)
 	hasEvidence := c.probes.prober.HasApp(name) || c.probes.saved != nil
-	p := c.apps[name].parts[region]
-	differs := c.differsAtSource(name, region, p)
-	for i, cl := range p.claims {
-		if heard && !cl.isSuspect && (differs == nil || !differs[i]) {
+	s := c.storeOf(name, region)
+	hasDoubts := s.follower().HasDoubts(s)
+	nodeAnswers := s.followsNode() && c.Home.node.answers() && c.Home.listed[name].current
+	for _, cl := range s.p.claims {
+		isListed := !hasDoubts || !s.follower().IsDoubted(s, cl.name())
+		if heard && !cl.isSuspect && isListed {
 			continue // it is confirmed, as nearly all are
 		}
 		flags, _ := cl.machine()
-		atSource := cl
-		if heard && region == c.Place.Home {
-			atSource.data = c.home.versionAtSource(name, cl)
-		}
-		isListed := heard && atSource.data != ""
-		if isListed {
-			sourceFlags, _ := atSource.machine()
-			flags |= sourceFlags & (flagSuspect | flagDraining)
-		}
 		isDown := flags&flagSuspect != 0 && flags&flagDraining == 0
-		isConfirmed := flags&flagSuspect == 0 && (isListed || c.nodeVouches(name, region, cl))
-		needsProbes := isDown || silent && !c.nodeVouches(name, region, cl)
+		vouches := isListed && nodeAnswers // even a node that is not ready knows whether the machine's node is up
+		isConfirmed := flags&flagSuspect == 0 && vouches
+		needsProbes := isDown || silent && !vouches
 		if flags&(flagRoutable|flagFailing) == 0 || isConfirmed || !needsProbes && !hasEvidence {
 			continue
 		}
@@ -62,70 +57,29 @@ func (c *Core) appendTargets(targets []probe.Target, name, region string, now ti
 	return targets
 }
 
-// differsAtSource says for each claim of a part whether versionAtSource may return another version. It returns
-// nil if it does for none.
-func (c *Core) differsAtSource(name, region string, p *part) []bool {
-	ha := c.home.apps[name]
-	if region != c.Place.Home || ha == nil || len(ha.machines) == 0 {
-		return nil
-	}
-	differs := make([]bool, len(p.claims))
-	for key := range ha.machines { // in any order
-		if i, ok := p.find(key); ok {
-			differs[i] = true
-		}
-	}
-	return differs
-}
-
 // hears reports whether a ready node of a region speaks for the app's machines, directly or through a router.
 func (c *Core) hears(name, region string, now time.Time) bool {
 	if region != c.Place.Home {
 		return c.apps[name].parts[region].isHeard()
 	}
-	h := &c.home
-	ha := h.apps[name]
-	if ha == nil || h.nodeIsSourceOf(ha) {
+	h := c.Home
+	if h.fromNode && h.node.isReady() && h.listed[name].current {
 		return true
 	}
 	// The router may have died with the home, or not have noticed yet.
-	if wait := h.node.readyAt.Add(unseenFor).Sub(now); !h.node.readyAt.IsZero() && wait > 0 {
+	if wait := h.node.readyAt.Add(patience.Unseen).Sub(now); !h.node.readyAt.IsZero() && wait > 0 {
 		c.probes.reviewAt(name, c.probes.clock+wait)
 		return false
 	}
-	return ha.told.isHeard()
+	return !h.fromNode && c.apps[name].parts[region].isHeard()
 }
 
 func (p *part) isHeard() bool { return p.staleSince.IsZero() || p.waits }
 
-// versionAtSource returns the version of a served machine that the ready node has, or else the router. The
-// catalog keeps its own version while that source lags, but the source knows whether the machine's node is up.
-func (h *home) versionAtSource(name string, cl claim) string {
-	ha := h.apps[name]
-	switch {
-	case ha == nil || ha.machines[cl.key()] == nil:
-		return cl.data
-	case h.nodeIsSourceOf(ha):
-		return ha.machines[cl.key()].node.data
-	}
-	return ha.machines[cl.key()].routed
-}
-
-// nodeVouches reports whether a node of the home that is not ready has exactly this version of a machine.
-// It knows as well as any whether the machine's node is up.
-func (c *Core) nodeVouches(name, region string, cl claim) bool {
-	ha := c.home.apps[name]
-	if region != c.Place.Home || !c.home.node.heard || c.home.node.ended || !ha.nodeListed {
-		return false
-	}
-	m := ha.machines[cl.key()]
-	return m == nil || m.node.data == cl.data
-}
-
 // hasBeenUnheard reports whether a region has been unheard for so long that its machines must be probed.
 func (c *Core) hasBeenUnheard(name, region string, heard bool) bool {
 	p := c.apps[name].parts[region]
-	listIsComing := region == c.Place.Home && c.home.node.isSource()
+	listIsComing := region == c.Place.Home && c.Home.node.isReady()
 	if heard || listIsComing {
 		p.unheardAt = 0
 		return false
@@ -133,9 +87,9 @@ func (c *Core) hasBeenUnheard(name, region string, heard bool) bool {
 	if p.unheardAt == 0 {
 		p.unheardAt = c.probes.clock
 	}
-	at := p.unheardAt + silentAfter
+	at := p.unheardAt + patience.Router
 	if region == c.Place.Home {
-		at = p.unheardAt + homeUnheardFor
+		at = p.unheardAt + patience.Node
 	}
 	if c.probes.clock < at {
 		c.probes.reviewAt(name, at)

@@ -6,8 +6,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // routes is the table of routes, and what it follows from.
@@ -18,9 +16,6 @@ type routes struct {
 	leftHome  map[string]bool // the apps with a route that the home has stopped claiming within a day
 	started   bool            // every region has had the time to answer this process
 	loaded    bool            // LoadRoutes has read a history
-
-	checking *route.Table // the table at the start of the last check
-	passed   *route.Table // the last table without a change on trial
 
 	outdated       bool      // claims, decisions or started have changed since the table was decided
 	regionsVersion uint32    // of the Core, at that time
@@ -34,8 +29,7 @@ type appClaims struct {
 }
 
 func newRoutes() routes {
-	empty := &route.Table{}
-	return routes{table: empty, checking: empty, passed: empty, claims: map[string]appClaims{}}
+	return routes{table: &route.Table{}, claims: map[string]appClaims{}}
 }
 
 // Routes returns the routes that follow from the last result of Ready. It returns the same table until
@@ -56,17 +50,12 @@ func (c *Core) Routes(now time.Time) *route.Table {
 	if r.outdated || expired || r.regionsVersion != c.regions.version {
 		c.decideRoutes(now)
 	}
-	if !c.trial.isOpen() {
-		r.passed = r.table
-	}
 	return r.table
 }
 
 func (c *Core) decideRoutes(now time.Time) {
 	r := &c.routes
-	if c.trial.home.failed || c.trial.abroad.failed {
-		r.dropFailed(c.Place.Home)
-	}
+	r.dropWithheld(c.Place.Home, c.Trials.WithheldSince())
 	claims := make([]route.Claim, 0, len(r.claims))
 	for _, a := range r.claims { // in any order
 		claims = append(claims, a.claims...)
@@ -87,16 +76,16 @@ func (c *Core) decideRoutes(now time.Time) {
 	r.encoded = nil
 }
 
-// dropFailed removes the new routes whose claims the router has taken back after a failed check. If they
-// stayed as vacant ones, the canary alone would answer 503 for a day, or keep what broke its proxy.
-func (r *routes) dropFailed(home string) {
-	passed := map[route.Pattern]string{}
-	for _, old := range r.passed.All() {
-		passed[old.Pattern] = old.App
+// dropWithheld removes the routes that came with rows which the proxy withholds. If they stayed as vacant
+// ones, it would answer 503 for a day, or keep what has killed it.
+func (r *routes) dropWithheld(home string, since map[string]time.Time) {
+	if len(since) == 0 {
+		return
 	}
 	kept := slices.DeleteFunc(slices.Clone(r.table.All()), func(one route.Route) bool {
 		claimsIt := func(c route.Claim) bool { return c.Pattern == one.Pattern }
-		return passed[one.Pattern] != one.App && !slices.ContainsFunc(r.claims[one.App].claims, claimsIt)
+		triedAt, isWithheld := since[one.App]
+		return isWithheld && !one.Since.Before(triedAt) && !slices.ContainsFunc(r.claims[one.App].claims, claimsIt)
 	})
 	if len(kept) < len(r.table.All()) {
 		r.table = route.NewTable(home, kept, r.table.Refusals())
@@ -111,12 +100,12 @@ const workOfRoute = 8
 func (c *Core) hasStarted() bool {
 	all := c.apps[fleet.AllApps]
 	if all == nil || !all.announced {
-		return c.Settled()
+		return c.Home.Settled()
 	}
-	if c.Place.Home == "" || c.Settled() {
+	if c.Place.Home == "" || c.Home.Settled() {
 		return true
 	}
-	if !all.announcedComplete || !c.hasHomeApps() {
+	if !all.announcedComplete || !c.Home.hasApps() {
 		return false
 	}
 	for name, a := range c.apps { // in any order
@@ -131,28 +120,6 @@ func (c *Core) hasStarted() bool {
 func (c *Core) SetDecisions(decisions []route.Decision) {
 	c.routes.decisions = decisions
 	c.routes.outdated = true
-}
-
-// labelsOf returns the labels of the routes that a machine claims.
-func (c *Core) labelsOf(m *regionv1.Machine) []string {
-	if !c.KeepRoutes || !m.GetCurrent() {
-		return nil
-	}
-	return c.lastLabels.of(m.GetMetadata())
-}
-
-// labelCache has the routes in the last metadata. The machines of an app come together, and often have the same.
-type labelCache struct {
-	metadata string
-	labels   []string
-}
-
-// of is trait.Routes. The caller must not modify the result.
-func (l *labelCache) of(metadata string) []string {
-	if metadata != l.metadata {
-		*l = labelCache{metadata, trait.Routes(metadata)}
-	}
-	return l.labels
 }
 
 // collectClaims reads the routes that an app's machines claim.

@@ -53,7 +53,6 @@ func (c *Core) LoadRoutes(data []byte, fleetName string) error {
 	maps.DeleteFunc(f.HomeApps, func(app string, _ time.Time) bool { return fleet.App(app).Check() != nil })
 	c.scope.homeApps = f.HomeApps
 	c.routes.table = route.NewTable(f.Home, f.Routes, nil)
-	c.routes.passed = c.routes.table
 	c.routes.loaded = true
 	c.SetDecisions(f.Decisions)
 	return nil

@@ -84,7 +84,7 @@ func (c *Core) hides(app string) bool {
 
 func (c *Core) isAtHome(app string) bool {
 	a := c.apps[app]
-	return a != nil && (a.parts[c.Place.Home] != nil || a.home.held > 0)
+	return a != nil && a.parts[c.Place.Home] != nil && len(a.parts[c.Place.Home].claims) > 0
 }
 
 // narrow takes the hidden apps out of a result of Ready. It returns nil if nothing is left.

@@ -109,7 +109,7 @@ func (c *Core) TakeReportChanged() bool {
 // Describe adds the proxy's place, its spills, the source of its home's machines and the findings of its probes to a report.
 func (c *Core) Describe(report *routerv1.EdgeReport) {
 	report.Place = c.place().Proto()
-	report.HomeFallback = c.home.fallback
+	report.HomeFallback = c.Home.fallback
 	c.probes.describe(report)
 	c.regions.describe(report)
 	apps := c.spillsByUrgency()

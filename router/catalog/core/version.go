@@ -1,34 +1,110 @@
 package core
 
-// The functions of this file compare two versions of one machine. A version is the data of a claim, and
-// an empty one means that the machine is gone.
+import (
+	"encoding/binary"
 
-// serves reports whether a version takes traffic, so that it can replace another machine.
-func serves(version string) bool {
-	if version == "" {
-		return false
-	}
-	flags, _ := claim{data: version}.machine()
-	return flags&flagRoutable != 0 && flags&flagSuspect == 0
+	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/trial"
+	"github.com/firebreak-dev/firebreak/router/follow"
+)
+
+// version is one state of a machine: the data of a claim, and its digest. It implements follow.Row.
+type version trial.Version
+
+func (v version) Confirmed() bool {
+	flags, _ := claim{data: v.Data}.machine()
+	return flags&(flagSuspect|flagDisplaced) == 0
 }
 
-// withdraws reports whether a change only takes traffic away, so that a proxy has nothing new to load.
-func withdraws(before, after string) bool {
-	if before == "" || after == "" {
-		return after == ""
+func (v version) Standing() follow.Standing {
+	switch flags, _ := (claim{data: v.Data}).machine(); {
+	case flags&flagDisplaced != 0:
+		return follow.Displaced
+	case flags&flagFailing != 0:
+		return follow.LastResort
+	case flags&flagRoutable == 0:
+		return follow.Idle
+	case flags&flagSuspect != 0:
+		return follow.Suspect
 	}
-	was, is := claim{data: before}, claim{data: after}
-	labels := is.labels()
-	noNewSocket := sameSockets(before, after) || is.isAsleep() && addsNoSocket(was, is)
-	return !serves(after) && noNewSocket && (labels == "" || labels == was.labels())
+	return follow.Serving
 }
 
-// addsNoSocket reports whether a machine has kept or dropped its addresses, and likewise its services.
-func addsNoSocket(was, is claim) bool {
-	const none = "\x00" // an empty list
-	hadAddresses, hadServices := was.sockets()
-	addresses, services := is.sockets()
-	return (addresses == none || addresses == hadAddresses) && (services == none || services == hadServices)
+func (v version) Sockets() (all []evidence.Socket) {
+	cl := claim{data: v.Data}
+	if cl.isAsleep() {
+		return nil
+	}
+	addresses, services := cl.sockets()
+	ports := services.services()
+	for _, address := range addresses.strings(nil) {
+		for _, s := range ports {
+			all = append(all, evidence.NewSocket(address, s.Port, s.Protocol))
+		}
+	}
+	return all
+}
+
+// idleClaim returns a claim that gets no traffic, and has nothing to load. Its app is not said to have no machine.
+func idleClaim(key string) string { return key + string([]byte{flagIdle, 0, 0}) }
+
+// standIn returns the claim to serve in place of one that is withheld or held: the previous content, which may
+// be empty, with the newest state. See content.StandIn.
+func standIn(previous, newest string) string {
+	is := claim{data: newest}
+	if previous == "" || !sameSockets(previous, newest) {
+		return idleClaim(is.key())
+	}
+	was := claim{data: previous}
+	had, _ := was.machine()
+	flags, _ := is.machine()
+	if had&flagsOfCandidates == 0 && flags&flagsOfCandidates != 0 {
+		return previous
+	}
+	const ofContent = flagMetadata | flagHasRoute | flagNoLastResort
+	flags = flags&^ofContent | had&ofContent
+	if flags&flagFailing != 0 && flags&flagNoLastResort != 0 {
+		flags = flags&^flagFailing | flagIdle
+	}
+	return was.withFlags(flags)
+}
+
+// withFlags returns the data of a claim with other flags.
+func (c claim) withFlags(flags uint64) string {
+	_, rest := c.machine()
+	head := c.data[:len(c.data)-len(c.lastRecord().data)+len(c.key())]
+	return string(binary.AppendUvarint([]byte(head), flags)) + string(rest)
+}
+
+// withNodeOf returns the data of a claim, with the marks that a machine has from its node and worker.
+func (c claim) withNodeOf(m *regionv1.Machine) string {
+	flags, _ := c.machine()
+	flags &^= flagSuspect | flagRestarting | flagDraining
+	if m.GetSuspect() {
+		flags |= flagSuspect
+	}
+	if m.GetRestarting() {
+		flags |= flagRestarting
+	}
+	if m.GetDraining() && !m.GetExpired() {
+		flags |= flagDraining
+	}
+	if m.GetExpired() {
+		flags &^= flagAsleep | flagUnready
+	}
+	if m.GetExpired() && flags&flagRoutable != 0 {
+		flags = flags&^flagRoutable | flagExpired | flagFailing
+		if flags&flagNoLastResort != 0 {
+			flags = flags&^flagFailing | flagIdle
+		}
+	}
+	return c.withFlags(flags)
+}
+
+func (c claim) isRoutable() bool {
+	flags, _ := c.machine()
+	return flags&flagRoutable != 0
 }
 
 // sameSockets reports whether two versions that exist have the same addresses and services.
@@ -58,8 +134,6 @@ func (c claim) labels() fields {
 
 // contested returns the data of a claim, with the mark contested.
 func (c claim) contested() string {
-	last := c.lastRecord()
-	data := []byte(c.data)
-	data[len(data)-len(last.data)+len(last.key())] |= flagContested // it is in the first byte of the flags
-	return string(data)
+	flags, _ := c.machine()
+	return c.withFlags(flags | flagContested)
 }

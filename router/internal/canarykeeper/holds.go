@@ -10,9 +10,12 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/follow"
+	"github.com/firebreak-dev/firebreak/router/watch/gate"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
 const (
@@ -22,21 +25,39 @@ const (
 
 // ListCanaries lists the proxies that answer, and the holds.
 func (k *Keeper) ListCanaries(context.Context, *routerv1.ListCanariesRequest) (*routerv1.ListCanariesResponse, error) {
-	resp := &routerv1.ListCanariesResponse{Router: string(k.cfg.Node)}
-	var proxies []canary.Proxy
-	var holds []canary.Hold
-	k.cfg.Hub.Canaries(func(core *canary.Core) { resp.Off, proxies, holds = core.Off(), core.Proxies(), core.Holds() })
-	for _, p := range proxies[:min(len(proxies), maxListedCanaries)] {
-		resp.Canaries = append(resp.Canaries, &routerv1.Canary{
-			Name: p.Name, Home: string(p.Home), State: p.State, Connections: uint32(p.Connections),
-			AnswerTimeUs: p.Pace.Microseconds(), AnswerWithinMs: p.Patience.Milliseconds(), Checks: p.Checks, Failure: p.Failure,
-		})
+	resp := &routerv1.ListCanariesResponse{Router: string(k.cfg.Node), Off: k.cfg.Off(), Holds: k.holdProtos(k.cfg.Hub.Holds())}
+	var others []*routerv1.Canary
+	for _, p := range k.cfg.Hub.Proxies() {
+		if c := canaryProto(p); c.GetChecks() && !p.IsBroken() {
+			resp.Canaries = append(resp.Canaries, c)
+		} else {
+			others = append(others, c)
+		}
 	}
-	resp.Holds = k.holdProtos(holds)
+	resp.Canaries = append(resp.Canaries, others...)
+	resp.Canaries = resp.Canaries[:min(len(resp.Canaries), maxListedCanaries)]
 	return resp, nil
 }
 
-func (k *Keeper) holdProtos(holds []canary.Hold) (out []*routerv1.Hold) {
+func canaryProto(p hub.Proxy) *routerv1.Canary {
+	c := &routerv1.Canary{
+		Name: p.Name, Home: string(p.Home), State: "ready", Connections: uint32(p.Connections),
+		AnswerTimeUs: p.State.GetCheckUs(), AnswerWithinMs: p.State.GetWithinMs(), Checks: p.State.GetChecks(), Failure: p.State.GetFailure(),
+	}
+	switch {
+	case p.State.GetLate():
+		c.State = "late"
+	case c.Failure != "":
+		c.State = "failed"
+	}
+	return c
+}
+
+func (k *Keeper) holdProtos(holds []gate.Hold) (out []*routerv1.Hold) {
+	rows := map[appRegion]uint64{}
+	for _, h := range holds {
+		rows[appRegion{h.App, h.Region}]++
+	}
 	for _, h := range holds[:min(len(holds), maxListedCanaries)] {
 		scope := "app"
 		if h.Denied {
@@ -44,7 +65,7 @@ func (k *Keeper) holdProtos(holds []canary.Hold) (out []*routerv1.Hold) {
 		}
 		out = append(out, &routerv1.Hold{
 			Region: string(h.Region), Worker: string(h.Worker), Machine: string(h.ID), App: string(h.App), Scope: scope,
-			Proxies: h.Proxies, Rows: uint64(h.Rows), SinceUnixMs: k.cfg.Start.Add(h.Since).UnixMilli(), Denied: h.Denied,
+			Proxies: h.Proxies, Rows: rows[appRegion{h.App, h.Region}], SinceUnixMs: k.cfg.Start.Add(h.Since).UnixMilli(), Denied: h.Denied,
 		})
 	}
 	return out
@@ -52,13 +73,13 @@ func (k *Keeper) holdProtos(holds []canary.Hold) (out []*routerv1.Hold) {
 
 // ReleaseHold sends a held row to all proxies.
 func (k *Keeper) ReleaseHold(ctx context.Context, req *routerv1.ReleaseHoldRequest) (*routerv1.ReleaseHoldResponse, error) {
-	holds, err := k.resolveHold(ctx, "released", req, (*canary.Core).Release)
+	holds, err := k.resolveHold(ctx, "released", req, k.cfg.Hub.Release)
 	return &routerv1.ReleaseHoldResponse{Holds: holds}, err
 }
 
 // DenyHold keeps a held row from all proxies.
 func (k *Keeper) DenyHold(ctx context.Context, req *routerv1.DenyHoldRequest) (*routerv1.DenyHoldResponse, error) {
-	holds, err := k.resolveHold(ctx, "denied", req, (*canary.Core).Deny)
+	holds, err := k.resolveHold(ctx, "denied", req, k.cfg.Hub.Deny)
 	return &routerv1.DenyHoldResponse{Holds: holds}, err
 }
 
@@ -68,7 +89,7 @@ type holdRequest interface {
 	GetMachine() string
 }
 
-type resolution func(*canary.Core, fleet.Region, fleet.Worker, fleet.MachineID) []canary.Hold
+type resolution func(fleet.Region, follow.Key) []gate.Hold
 
 func (k *Keeper) resolveHold(ctx context.Context, decision string, req holdRequest, resolve resolution) ([]*routerv1.Hold, error) {
 	region, worker := fleet.Region(req.GetRegion()), fleet.Worker(req.GetWorker())
@@ -77,8 +98,7 @@ func (k *Keeper) resolveHold(ctx context.Context, decision string, req holdReque
 			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 	}
-	var holds []canary.Hold
-	k.cfg.Hub.Canaries(func(core *canary.Core) { holds = resolve(core, region, worker, fleet.MachineID(req.GetMachine())) })
+	holds := resolve(region, follow.Key{Worker: worker, ID: fleet.MachineID(req.GetMachine())})
 	if len(holds) == 0 {
 		return nil, status.Errorf(codes.NotFound, "router %s has no matching hold (blocked change) for %s/%s: run 'firebreak canary list' to see its holds", k.cfg.Node, region, worker)
 	}
@@ -89,15 +109,15 @@ func (k *Keeper) resolveHold(ctx context.Context, decision string, req holdReque
 	return k.holdProtos(holds), nil
 }
 
-// appsWithAlarms returns the holds of each wait that has become an alarm.
-func (k *Keeper) appsWithAlarms() (apps [][]canary.Hold) {
-	var holds []canary.Hold
-	k.cfg.Hub.Canaries(func(core *canary.Core) { holds = core.Holds() })
+// appsWithAlarms returns the holds that have become alarms, by app and region.
+func (k *Keeper) appsWithAlarms(holds []gate.Hold) (apps [][]gate.Hold) {
+	var last appRegion
 	for _, h := range holds {
-		if !h.Trouble {
+		if h.Denied || time.Since(k.cfg.Start)-h.Since < patience.Alarm {
 			continue
 		}
-		if len(apps) == 0 || apps[len(apps)-1][0].Topic != h.Topic {
+		if at := (appRegion{h.App, h.Region}); at != last {
+			last = at
 			apps = append(apps, nil)
 		}
 		apps[len(apps)-1] = append(apps[len(apps)-1], h)
@@ -115,7 +135,7 @@ func (k *Keeper) Warnings() alarm.Findings {
 
 // Alarms returns an alarm for each app whose changes have waited too long.
 func (k *Keeper) Alarms() (alarms alarm.Findings) {
-	apps := k.appsWithAlarms()
+	apps := k.appsWithAlarms(k.cfg.Hub.Holds())
 	for _, holds := range apps[:min(len(apps), maxHoldAlarms)] {
 		alarms = append(alarms, holdAlarm(holds, k.cfg.Start.Add(holds[0].Since)))
 	}
@@ -124,7 +144,7 @@ func (k *Keeper) Alarms() (alarms alarm.Findings) {
 
 // holdAlarm describes the wait of one app. It offers to deny a machine only if there is no other
 // that the proxies got.
-func holdAlarm(holds []canary.Hold, since time.Time) alarm.Finding {
+func holdAlarm(holds []gate.Hold, since time.Time) alarm.Finding {
 	h := holds[0]
 	args := alarm.Args{"app": string(h.App), "region": string(h.Region), "date": since.UTC().Format("January 2, 15:04 UTC"), "proxies": alarm.JoinNames(h.Proxies)}
 	if h.AtHome {

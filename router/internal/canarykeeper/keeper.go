@@ -1,7 +1,6 @@
-// Package canarykeeper runs the router's canaries: the proxies that get a change before the others.
-// Package canary has the rules, and the hub holds their state. This package adds the timer, the log,
-// and the files that tell a restarted router its canaries and its holds. It also shows operators
-// the changes that are held back, and lets them release or deny one.
+// Package canarykeeper runs the router's gates, which keep a new row in its region until a proxy has survived
+// it. Package gate has the rules, and the hub holds their state. This package adds the timer, the log, and the
+// file that outlasts a restart. It also shows operators the rows that are held, and lets them release or deny one.
 package canarykeeper
 
 import (
@@ -10,14 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch/gate"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
@@ -26,8 +23,7 @@ type Config struct {
 	Node         fleet.Worker // name of this router
 	Hub          *hub.Hub
 	Start        time.Time            // zero of the hub's monotonic clock
-	Off          func() bool          // reports whether the control file switches the canaries off
-	Reschedule   <-chan struct{}      // receives when the canaries need their timer sooner
+	Off          func() bool          // reports whether trials are switched off
 	ObserveWaits func([]history.Wait) // called every second with the changes that wait for canaries
 	Logger       *slog.Logger
 }
@@ -41,72 +37,17 @@ type Keeper struct {
 // NewKeeper returns a Keeper. Run starts its timer.
 func NewKeeper(cfg Config) *Keeper { return &Keeper{cfg: cfg} }
 
-// Run keeps the time of the canaries until ctx ends.
+// Run keeps the time of the gates, and records their holds, until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	t := time.NewTimer(0)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
-		case <-k.cfg.Reschedule:
-		}
-		t.Reset(k.cfg.Hub.Advance(k.cfg.Off()))
-	}
-}
-
-// NoteMovedProxies tells the canaries which proxies follow other routers.
-func (k *Keeper) NoteMovedProxies(view *health.View) {
-	names := map[string]bool{}
-	for _, p := range view.Processes {
-		if p.Role == alarm.RoleEdge && p.Answers && p.Router != string(k.cfg.Node) {
-			names[p.Name] = true
-		}
-	}
-	k.cfg.Hub.Canaries(func(core *canary.Core) { core.SeenElsewhere(names) })
-}
-
-// Reporter returns a function for hub.Config.Report. It logs the events of the canaries, and counts
-// in falls the canaries that did not confirm a change.
-func Reporter(log *slog.Logger, falls prometheus.Counter) func(canary.Event) {
-	return func(e canary.Event) {
-		switch {
-		case e.Began != nil:
-			h := e.Began
-			log.Error("an app's changes are held back from other proxies: the proxies that received them first do not answer", "region", h.Region, "app", h.App, "node", h.Worker, "machine", h.ID, "proxies", h.Proxies)
-		case e.Ended != nil:
-			log.Info("an app's changes are no longer held back from proxies", "region", e.Ended.Region, "app", e.Ended.App)
-		default:
-			falls.Inc()
-			log.Info("a canary (the proxy that tries changes first) did not confirm a change", "client", e.Missed, "because", e.Why)
-		}
-	}
-}
-
-// Counts returns the number of proxies that can be canaries now, and of waits that are alarms.
-func (k *Keeper) Counts() (ready, raised int) {
-	k.cfg.Hub.Canaries(func(core *canary.Core) {
-		for _, p := range core.Proxies() {
-			if p.State == canary.Ready && p.Checks && !core.Off() {
-				ready++
-			}
-		}
-	})
-	return ready, len(k.appsWithAlarms())
-}
-
-// RecordWaits records when the changes of an app wait for canaries, until ctx ends. During a wait it also
-// tells the canaries if the router is starved.
-func (k *Keeper) RecordWaits(ctx context.Context) error {
+	raised := map[appRegion]bool{}
 	for {
 		select {
 		case <-beat.Next(time.Second):
 		case <-ctx.Done():
 			return nil
 		}
-		var holds []canary.Hold
-		k.cfg.Hub.Canaries(func(core *canary.Core) { holds = core.Holds() })
+		k.cfg.Hub.Tick()
+		holds := k.cfg.Hub.Holds()
 		var waits []history.Wait
 		for _, h := range holds {
 			if !h.Denied {
@@ -114,8 +55,50 @@ func (k *Keeper) RecordWaits(ctx context.Context) error {
 			}
 		}
 		k.cfg.ObserveWaits(waits)
-		if len(waits) > 0 && isStarved(ctx) {
-			k.cfg.Hub.Canaries((*canary.Core).Starved)
+		raised = k.logAlarms(raised, holds)
+	}
+}
+
+type appRegion struct {
+	app    fleet.App
+	region fleet.Region
+}
+
+// logAlarms logs the alarms that have begun or ended since an earlier result.
+func (k *Keeper) logAlarms(before map[appRegion]bool, holds []gate.Hold) map[appRegion]bool {
+	raised := map[appRegion]bool{}
+	for _, ofApp := range k.appsWithAlarms(holds) {
+		h := ofApp[0]
+		raised[appRegion{h.App, h.Region}] = true
+		if !before[appRegion{h.App, h.Region}] {
+			k.cfg.Logger.Error("an app's changes are held back: the proxies that received them first have not survived them", "region", h.Region, "app", h.App, "node", h.Worker, "machine", h.ID, "proxies", h.Proxies)
 		}
 	}
+	for at := range before {
+		if !raised[at] {
+			k.cfg.Logger.Info("an app's changes are no longer held back from proxies", "region", at.region, "app", at.app)
+		}
+	}
+	return raised
+}
+
+// NoteRouters gives the hub the addresses of the other routers.
+func (k *Keeper) NoteRouters(view *health.View) {
+	var addresses []string
+	for _, p := range view.Processes {
+		if p.Role == alarm.RoleRouter && p.Name != string(k.cfg.Node) && p.Address != "" {
+			addresses = append(addresses, p.Address)
+		}
+	}
+	k.cfg.Hub.SetOtherRouters(addresses)
+}
+
+// Counts returns the number of proxies that can try rows now, and of holds that are alarms.
+func (k *Keeper) Counts() (ready, raised int) {
+	for _, p := range k.cfg.Hub.Proxies() {
+		if p.State.GetChecks() && !p.IsBroken() && !k.cfg.Off() {
+			ready++
+		}
+	}
+	return ready, len(k.appsWithAlarms(k.cfg.Hub.Holds()))
 }

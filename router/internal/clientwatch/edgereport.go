@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/settingsgap"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
@@ -21,7 +22,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
 const (
@@ -75,12 +76,12 @@ func (e *edgeReports) remove(w *clientWatch) *routerv1.EdgeReport {
 	return r
 }
 
-// list returns the reports, first those that have an alarm. It adds what the canary knows of the proxies.
-func (e *edgeReports) list(proxies []canary.Proxy) []*routerv1.EdgeReport {
+// list returns the reports, first those that have an alarm. It adds the state of the proxies' checks.
+func (e *edgeReports) list(proxies []hub.Proxy, now time.Duration) []*routerv1.EdgeReport {
 	e.mu.Lock()
 	out := slices.Collect(maps.Values(e.reports))
 	e.mu.Unlock()
-	addBrokenChecks(out, proxies)
+	addBrokenChecks(out, proxies, now)
 	quiet := func(r *routerv1.EdgeReport) int {
 		switch {
 		case r.GetNotReady() || len(r.GetAlarms()) > 0 || r.GetCheckBrokenMs() > 0:
@@ -97,18 +98,18 @@ func (e *edgeReports) list(proxies []canary.Proxy) []*routerv1.EdgeReport {
 }
 
 // addBrokenChecks replaces the report of each proxy whose check is broken by a copy that says so.
-func addBrokenChecks(reports []*routerv1.EdgeReport, proxies []canary.Proxy) {
-	broken := map[string]canary.Proxy{}
+func addBrokenChecks(reports []*routerv1.EdgeReport, proxies []hub.Proxy, now time.Duration) {
+	broken := map[string]hub.Proxy{}
 	for _, p := range proxies {
-		if p.BrokenFor > 0 {
+		if p.IsBroken() && now-p.BrokenSince >= patience.Alarm {
 			broken[p.Name] = p
 		}
 	}
 	for i, r := range reports {
 		if p, ok := broken[r.GetName()]; ok {
 			reports[i] = proto.CloneOf(r)
-			reports[i].CheckBrokenMs = p.BrokenFor.Milliseconds()
-			reports[i].CheckFailure = p.Failure
+			reports[i].CheckBrokenMs = (now - p.BrokenSince).Milliseconds()
+			reports[i].CheckFailure = p.State.GetFailure()
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (s *sender) staysPacked(m *watch.Message) bool {
 func appendPacked(b []byte, m *watch.Message) []byte {
 	entry := watchbundle.RouterMachine{
 		App: string(m.App), Region: string(m.Region), Machine: string(m.Machine),
-		Position: m.Position, WorkerPosition: m.AsOf, OnTrial: m.OnTrial,
+		WorkerPosition: m.AsOf, OnTrial: m.OnTrial,
 	}
 	return entry.Append(b)
 }

@@ -13,9 +13,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/routetable"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
@@ -24,6 +24,7 @@ import (
 type Config struct {
 	Node       fleet.Worker // name of this router
 	Hub        *hub.Hub
+	Now        func() instant.Instant // the hub's clock
 	Transit    *transit.Meter
 	Decisions  *routetable.Decisions                             // sent to the clients that keep routes
 	OnDeparted func(last *routerv1.EdgeReport, saidGoodbye bool) // called when the last connection with an edge's certificate has ended
@@ -32,9 +33,8 @@ type Config struct {
 
 // Metrics are the metrics of all clients.
 type Metrics struct {
-	Watches   prometheus.Gauge         // open streams
-	Positions *prometheus.CounterVec   // by result
-	Transit   *prometheus.HistogramVec // by region and tier
+	Watches prometheus.Gauge         // open streams
+	Transit *prometheus.HistogramVec // by region and tier
 }
 
 // timed counts the times of a change.
@@ -53,12 +53,10 @@ type Server struct {
 // NewServer returns a server without clients.
 func NewServer(cfg Config) *Server { return &Server{cfg: cfg} }
 
-// Reports returns what each connected client last said of itself, and whether the canary finds its
-// check broken. The reports that have an alarm come first. The caller must not modify a report.
+// Reports returns what each connected client last said of itself, and whether its check is
+// broken. The reports that have an alarm come first. The caller must not modify a report.
 func (s *Server) Reports() []*routerv1.EdgeReport {
-	var proxies []canary.Proxy
-	s.cfg.Hub.Canaries(func(core *canary.Core) { proxies = core.Proxies() })
-	return s.reports.list(proxies)
+	return s.reports.list(s.cfg.Hub.Proxies(), s.cfg.Now().Mono)
 }
 
 // Alarms returns an alarm if a client that watches all apps does not get all.

@@ -11,20 +11,18 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
-	"github.com/firebreak-dev/firebreak/router/watch/position"
 	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
 
 const (
 	// Requests that are read ahead of their processing; then the client has to wait. An answer to a
-	// batch may come behind thousands of apps.
+	// trial may come behind thousands of apps.
 	watchRequests     = 1024
 	watchRequestBytes = rpc.MaxMessage
 
@@ -51,17 +49,6 @@ type clientWatch struct {
 // Watch streams the machines of the client's apps in all regions. A client that reads
 // slowly delays nobody else.
 func (s *Server) Watch(stream routerv1.RouterService_WatchServer) error {
-	s.cfg.Metrics.Watches.Inc()
-	defer s.cfg.Metrics.Watches.Dec()
-	return s.serve(stream, false)
-}
-
-// WatchHome is Watch for the client's home alone, with verdicts.
-func (s *Server) WatchHome(stream routerv1.RouterService_WatchHomeServer) error {
-	return s.serve(stream, true)
-}
-
-func (s *Server) serve(stream routerv1.RouterService_WatchServer, onlyHome bool) error {
 	first, err := stream.Recv()
 	if err != nil {
 		return err
@@ -72,8 +59,9 @@ func (s *Server) serve(stream routerv1.RouterService_WatchServer, onlyHome bool)
 	}
 	certificate := rpc.PeerCertificate(stream.Context())
 	certifyHello(hello, identity.HomeOf(certificate))
-	if err := fleet.Region(hello.GetHome()).Check(); onlyHome && err != nil {
-		return status.Errorf(codes.InvalidArgument, "the hello of WatchHome must name a region in the field 'home': %v", err)
+	if !hello.GetOnlyTrials() {
+		s.cfg.Metrics.Watches.Inc()
+		defer s.cfg.Metrics.Watches.Dec()
 	}
 	w := &clientWatch{server: s, stream: stream, wakeup: make(chan struct{}, 1), transit: s.cfg.Transit.NewClient()}
 	w.holder, _ = identity.HolderOf(certificate) // the handshake has checked it
@@ -81,14 +69,14 @@ func (s *Server) serve(stream routerv1.RouterService_WatchServer, onlyHome bool)
 	w.routes = newRouteWatch(hello)
 	w.sender = newSender(hello, stream.Send, w.transit)
 	defer w.transit.Close()
-	positions, bad := position.DecodeAll(hello.GetPosition())
-	s.cfg.Metrics.Positions.WithLabelValues("refused").Add(float64(bad))
-	s.cfg.Metrics.Positions.WithLabelValues("read").Add(float64(len(positions)))
 	peer, _ := rpc.PeerID(stream.Context())
 	w.reader = peer.IsReader()
-	hello.Checks = hello.GetChecks() && !w.reader
+	if w.reader {
+		hello.Check = nil
+	}
+	clipFailure(hello.GetCheck())
 	w.client = s.cfg.Hub.Join(hub.Connection{
-		Hello: hello, OnlyHome: onlyHome, Name: peer.Name, Positions: positions,
+		Hello: hello, Name: peer.Name,
 		Wake: func() { wakeup.Send(w.wakeup) }, Subscribed: func() { w.transit.Subscribed(time.Now()) },
 	})
 	defer w.client.Close()
@@ -147,7 +135,7 @@ func (w *clientWatch) run(ctx context.Context, requests requestQueue) error {
 	t := time.NewTicker(hub.TickEvery)
 	defer t.Stop()
 	for {
-		messages, more := w.client.StepPacked()
+		messages, more := w.client.Step()
 		if err := w.sendDecisions(); err != nil {
 			return err
 		}
@@ -171,7 +159,7 @@ func (w *clientWatch) run(ctx context.Context, requests requestQueue) error {
 			}
 		case <-w.wakeup:
 		case <-t.C:
-			err = w.client.Tick()
+			w.client.Tick()
 		}
 		if err != nil {
 			return watchError(err)
@@ -209,21 +197,21 @@ func (w *clientWatch) handle(req *routerv1.WatchRequest) error {
 		if region, sample, ok := w.transit.Confirmed(time.Now()); ok {
 			w.server.cfg.Metrics.timed(region, sample)
 		}
-	case *routerv1.WatchRequest_Answer:
-		if part.Answer != nil {
-			part.Answer.Failure = printable.Clip(part.Answer.GetFailure(), maxFailureBytes)
-		}
+	case *routerv1.WatchRequest_Check:
+		clipFailure(part.Check)
 	}
 	return w.client.Handle(req)
 }
 
-func watchError(err error) error {
-	code := codes.InvalidArgument
-	switch {
-	case errors.Is(err, hub.ErrTooManyApps):
-		code = codes.ResourceExhausted
-	case errors.Is(err, hub.ErrWatchAgain):
-		code = codes.Unavailable
+func clipFailure(state *routerv1.CheckState) {
+	if state != nil {
+		state.Failure = printable.Clip(state.GetFailure(), maxFailureBytes)
 	}
-	return status.Error(code, err.Error())
+}
+
+func watchError(err error) error {
+	if errors.Is(err, hub.ErrTooManyApps) {
+		return status.Error(codes.ResourceExhausted, err.Error())
+	}
+	return status.Error(codes.InvalidArgument, err.Error())
 }

@@ -58,11 +58,6 @@ func (s *Service) Watch(stream routerv1.RouterService_WatchServer) error {
 	return s.cfg.Clients.Watch(stream)
 }
 
-// WatchHome streams the verdicts about a proxy's home.
-func (s *Service) WatchHome(stream routerv1.RouterService_WatchHomeServer) error {
-	return s.cfg.Clients.WatchHome(stream)
-}
-
 // ListAppHealth sends the counts of every app.
 func (s *Service) ListAppHealth(req *routerv1.ListAppHealthRequest, stream routerv1.RouterService_ListAppHealthServer) error {
 	return s.cfg.Apps.ListAppHealth(req, stream)

@@ -24,18 +24,18 @@ import (
 
 // Format of the file: a line that names the format; the fleet; for each region its apps,
 // each with its time and its machines; removalsMagic and each region's number for
-// Set.NoteRemoval; positions (see positionsMagic); bytes that readers skip; and a checksum of
-// everything before. Every list is preceded by its length. The numbers and positions may be absent.
+// Set.NoteRemoval; marksMagic and each region's marks; bytes that readers skip; and a checksum of
+// everything before. Every list is preceded by its length. The numbers and marks may be absent.
 const (
 	machinesMagic = "firebreak machines 1\n"
 	removalsMagic = "removals\n"
+	marksMagic    = "marks 1\n"
 )
 
 // machinesFile is the content of the file.
 type machinesFile struct {
-	regions    map[fleet.Region][]watch.LastKnown
-	removals   map[fleet.Region]int64
-	departures map[fleet.Region][]byte // see watch.Region.Departures
+	regions  map[fleet.Region]watch.Saved
+	removals map[fleet.Region]int64
 }
 
 const (
@@ -68,15 +68,13 @@ func encodeMachines(fleetName string, f machinesFile) []byte {
 	regions := f.regions
 	room := min(maxSaved, maxFileBytes/max(1, len(regions))) // keeps the whole file below the limit for reading
 	size := 0
-	for _, lasts := range regions {
-		size += min(room, encodedSize(lasts))
+	for _, saved := range regions {
+		size += min(room, encodedSize(saved.Apps)) + len(saved.Marks)
 	}
 	b := varint.AppendString(append(make([]byte, 0, 1024+size), machinesMagic...), fleetName)
 	b = binary.AppendUvarint(b, uint64(len(regions)))
-	var apps []watch.LastKnown
 	for _, name := range slices.Sorted(maps.Keys(regions)) {
-		lasts := newestApps(regions[name], room)
-		apps = append(apps, lasts...)
+		lasts := newestApps(regions[name].Apps, room-len(regions[name].Marks))
 		b = binary.AppendUvarint(varint.AppendString(b, string(name)), uint64(len(lasts)))
 		for _, l := range lasts {
 			at := l.At.UnixNano - l.At.UnixNano%savedTimeStep
@@ -88,7 +86,10 @@ func encodeMachines(fleetName string, f machinesFile) []byte {
 		}
 	}
 	b = appendRemovals(b, f.removals)
-	b = appendPositions(b, apps, f.departures)
+	b = append(b, marksMagic...)
+	for _, name := range slices.Sorted(maps.Keys(regions)) {
+		b = varint.AppendString(b, string(regions[name].Marks))
+	}
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
 }
 
@@ -121,7 +122,7 @@ func readRemovals(d *varint.Reader) map[fleet.Region]int64 {
 func encodedSize(lasts []watch.LastKnown) int {
 	size := 64
 	for _, l := range lasts {
-		size += len(l.App) + 16 + 8*len(l.AsOf)
+		size += len(l.App) + 16
 		for _, m := range l.Machines {
 			size += len(m) + 2
 		}
@@ -153,19 +154,26 @@ func decodeMachines(data []byte, fleetName string, now instant.Instant) (machine
 	if of := d.String(); d.Err == nil && of != fleetName {
 		return machinesFile{}, fmt.Errorf("%w: it belongs to fleet %q, not %q", errLastMachines, of, fleetName)
 	}
-	out := machinesFile{regions: map[fleet.Region][]watch.LastKnown{}}
+	out := machinesFile{regions: map[fleet.Region]watch.Saved{}}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		name := fleet.Region(d.String())
+		var saved watch.Saved
 		for apps := d.Uvarint(); apps > 0 && d.Err == nil; apps-- {
 			l := watch.LastKnown{App: fleet.App(d.String()), At: directory.FromFile(d.Varint(), now)}
 			for machines := d.Uvarint(); machines > 0 && d.Err == nil; machines-- {
 				l.Machines = append(l.Machines, packed.Machine(d.String())) // the checksum vouches for its content
 			}
-			out.regions[name] = append(out.regions[name], l)
+			saved.Apps = append(saved.Apps, l)
 		}
+		out.regions[name] = saved
 	}
 	out.removals = readRemovals(d)
-	out.readPositions(d)
+	if rest, found := bytes.CutPrefix(d.Rest, []byte(marksMagic)); found {
+		d.Rest = rest
+		for _, name := range slices.Sorted(maps.Keys(out.regions)) {
+			out.regions[name] = watch.Saved{Apps: out.regions[name].Apps, Marks: []byte(d.String())}
+		}
+	}
 	if d.Err != nil {
 		return machinesFile{}, fmt.Errorf("%w: %w", errLastMachines, d.Err)
 	}
@@ -176,18 +184,17 @@ func decodeMachines(data []byte, fleetName string, now instant.Instant) (machine
 // leaves out the regions that names no longer returns. Call OpenFile before any other method.
 func (s *Set) OpenFile(file statefile.File, fleetName string, names func() []fleet.Region) *statefile.Saver {
 	saved := readLastMachines(file.Path, fleetName, s.cfg.Now(), s.cfg.Logger)
-	maps.Copy(s.lastKnown, saved.regions)
-	s.departures = saved.departures
+	maps.Copy(s.saved, saved.regions)
 	for name, number := range saved.removals {
 		s.NoteRemoval(name, number)
 	}
 	content := func(bool) []byte {
 		removals := s.allRemovals() // first, so that the machines are not older than the numbers
-		lasts := s.allLastKnown()
+		lasts := s.allSaved()
 		if known := names(); len(known) > 0 {
-			maps.DeleteFunc(lasts, func(name fleet.Region, _ []watch.LastKnown) bool { return !slices.Contains(known, name) })
+			maps.DeleteFunc(lasts, func(name fleet.Region, _ watch.Saved) bool { return !slices.Contains(known, name) })
 		}
-		return encodeMachines(fleetName, machinesFile{regions: lasts, removals: removals, departures: s.departuresOf(lasts)})
+		return encodeMachines(fleetName, machinesFile{regions: lasts, removals: removals})
 	}
 	return &statefile.Saver{File: file, Content: content, Every: saveMachines, Costly: true}
 }

@@ -15,7 +15,7 @@ func (s *Set) NoteRemoval(name fleet.Region, number int64) {
 	before, known := s.removals[name]
 	hasRisen := known && number > before
 	if hasRisen {
-		delete(s.lastKnown, name)
+		delete(s.saved, name)
 	}
 	h := s.watches[name]
 	s.mu.Unlock()

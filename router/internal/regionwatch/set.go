@@ -48,18 +48,17 @@ type Set struct {
 
 	contests contestFinder
 
-	mu         sync.Mutex // guards the fields below; held only briefly
-	watches    map[fleet.Region]*regionWatch
-	lastKnown  map[fleet.Region][]watch.LastKnown // last known machines from the previous run, of regions whose watch has not started yet
-	departures map[fleet.Region][]byte            // likewise
-	removals   map[fleet.Region]int64             // see NoteRemoval
+	mu       sync.Mutex // guards the fields below; held only briefly
+	watches  map[fleet.Region]*regionWatch
+	saved    map[fleet.Region]watch.Saved // by the previous run, of regions whose watch has not started yet
+	removals map[fleet.Region]int64       // see NoteRemoval
 }
 
 // NewSet returns a set without watches.
 func NewSet(cfg Config) *Set {
 	return &Set{
 		cfg: cfg, started: make(chan *regionWatch), stopped: make(chan struct{}),
-		watches: map[fleet.Region]*regionWatch{}, lastKnown: map[fleet.Region][]watch.LastKnown{},
+		watches: map[fleet.Region]*regionWatch{}, saved: map[fleet.Region]watch.Saved{},
 		removals: map[fleet.Region]int64{},
 	}
 }
@@ -90,10 +89,8 @@ func (s *Set) Feed(name fleet.Region) *hub.Feed {
 	s.mu.Lock()
 	h, ok := s.watches[name]
 	if !ok {
-		h = newRegionWatch(&s.cfg, name, client, s.lastKnown[name])
-		h.feed.Read(func(core *watch.Region) { core.LoadDepartures(s.departures[name]) }) // nobody else has the feed yet
-		delete(s.lastKnown, name)
-		delete(s.departures, name)
+		h = newRegionWatch(&s.cfg, name, client, s.saved[name])
+		delete(s.saved, name)
 		s.watches[name] = h
 	}
 	s.mu.Unlock()
@@ -106,15 +103,14 @@ func (s *Set) Feed(name fleet.Region) *hub.Feed {
 	return h.feed
 }
 
-// allLastKnown returns the last known machines of every region, to be saved for the next
-// start.
-func (s *Set) allLastKnown() map[fleet.Region][]watch.LastKnown {
+// allSaved returns what the next start needs of every region.
+func (s *Set) allSaved() map[fleet.Region]watch.Saved {
 	s.mu.Lock()
-	out := maps.Clone(s.lastKnown)
+	out := maps.Clone(s.saved)
 	watches := slices.Collect(maps.Values(s.watches))
 	s.mu.Unlock()
 	for _, h := range watches {
-		out[h.name] = h.lastKnown()
+		h.feed.Read(func(core *watch.Region) { out[h.name] = core.Save() })
 	}
 	return out
 }

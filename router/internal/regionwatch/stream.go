@@ -24,7 +24,6 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
-	"github.com/firebreak-dev/firebreak/router/watch/position"
 	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
 
@@ -60,21 +59,19 @@ type regionWatch struct {
 	failures   int      // streams that failed since the last one that lasted for recoveredAfter
 }
 
-func newRegionWatch(cfg *Config, name fleet.Region, client *regionclient.Client, known []watch.LastKnown) *regionWatch {
+func newRegionWatch(cfg *Config, name fleet.Region, client *regionclient.Client, saved watch.Saved) *regionWatch {
 	h := &regionWatch{
 		name: name, self: string(cfg.Self), client: client, transit: cfg.Transit,
 		now: cfg.Now, log: cfg.Logger, metrics: &cfg.Metrics, requestsReady: make(chan struct{}, 1),
 	}
-	var counted watch.ResumeCounts // guarded by the feed's lock, like apps
-	var apps int
+	var apps int // guarded by the feed's lock
 	interests := h.metrics.Interests.WithLabelValues(string(name))
-	h.feed = cfg.Hub.NewFeed(name, known, func() {
+	h.feed = cfg.Hub.NewFeed(name, saved, func() {
 		var wake bool
 		h.feed.Read(func(core *watch.Region) {
-			h.metrics.resumed(name, counted, core.Resumes())
 			// The count may have fallen to zero and risen again, with run waiting since.
 			wake = core.HasRequests() || apps != core.AppCount() || !core.Idle() && !core.Live()
-			counted, apps = core.Resumes(), core.AppCount()
+			apps = core.AppCount()
 			interests.Set(float64(apps))
 		})
 		if wake {
@@ -82,12 +79,6 @@ func newRegionWatch(cfg *Config, name fleet.Region, client *regionclient.Client,
 		}
 	})
 	return h
-}
-
-// lastKnown returns the last known machines of every app, to be saved for the next start.
-func (h *regionWatch) lastKnown() (out []watch.LastKnown) {
-	h.feed.Read(func(core *watch.Region) { out = core.LastKnown() })
-	return out
 }
 
 func (h *regionWatch) isIdle() (idle bool) {
@@ -131,7 +122,7 @@ func (h *regionWatch) run(ctx context.Context) error {
 			return nil
 		}
 		if errors.Is(err, errIdle) {
-			h.feed.Update(func(core *watch.Region) { core.Closed(h.now()) })
+			h.feed.Update(func(core *watch.Region) { core.Lost("", h.now()) })
 			continue
 		}
 		h.feed.Update(func(core *watch.Region) { core.Lost(lostReason(err), h.now()) })
@@ -139,7 +130,7 @@ func (h *regionWatch) run(ctx context.Context) error {
 		if time.Since(begun) > 10*time.Second {
 			wait.Reset()
 		}
-		if h.waitToRetry(ctx, wait.Next()) != nil {
+		if backoff.Wait(ctx, wait.Next()) != nil {
 			return nil
 		}
 	}
@@ -165,14 +156,6 @@ func (h *regionWatch) logRecovered(since time.Duration) {
 		h.log.Info("the watch of a region is working again", "region", h.name, "lost", h.failures)
 		h.failures = 0
 	}
-}
-
-// waitToRetry waits before the next attempt, and then updates the age that clients are
-// told.
-func (h *regionWatch) waitToRetry(ctx context.Context, d time.Duration) error {
-	err := backoff.Wait(ctx, d)
-	h.feed.Update(func(core *watch.Region) { core.Tick(h.now()) })
-	return err
 }
 
 func lostReason(err error) string { return fmt.Sprintf("its watch was lost: %v", err) }
@@ -216,7 +199,7 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 	}
 	h.tried = nil
 	h.metrics.Streams.WithLabelValues(string(h.name)).Inc()
-	h.feed.Update(func(core *watch.Region) { core.Connected(position.GatewayHash(gw.Node), h.now()) })
+	h.feed.Update(func(core *watch.Region) { core.Connected() })
 	g, gctx := errgroup.WithContext(ctx)
 	leaveUnready := func() {
 		g.Go(func() error {
@@ -288,7 +271,6 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 			return ctx.Err()
 		case <-h.requestsReady:
 		case <-t.C:
-			h.feed.Update(func(core *watch.Region) { core.Tick(h.now()) })
 			// The gateway ignores this empty request, but TCP notices a dead host only while it has data
 			// to send. Otherwise the router would miss the first changes after a power cut of the gateway,
 			// until the next ping.
@@ -361,7 +343,7 @@ func (h *regionWatch) handle(core *watch.Region, bundles *watchbundle.RegionRead
 	wall := time.Now()
 	return bundles.Each(received, func(msg *regionv1.WatchResponse, machine string) error {
 		h.transit.Received(h.name, msg, wall) // it keeps only messages with times, which are not reused
-		if err := core.HandlePacked(msg, packed.Machine(machine), now); err != nil {
+		if err := core.Handle(msg, packed.Machine(machine), now); err != nil {
 			h.metrics.BadRows.WithLabelValues(string(h.name)).Inc()
 			h.log.Warn("a region sent a malformed watch message", "region", h.name, "err", err)
 		}

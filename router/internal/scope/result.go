@@ -2,8 +2,10 @@ package scope
 
 import "context"
 
-// Result names the apps on trial about which a check that passes proves nothing.
+// Result says what the error of a check cannot: a check that passes may prove nothing about some apps on trial.
 type Result struct {
+	Died bool // the check fails because its proxy has crashed
+
 	Untested []string // the proxy has not loaded them, and would not: another proxy must try their rows
 	Refused  []string // the proxy works only because a row of theirs is kept back, so they stay on trial
 }

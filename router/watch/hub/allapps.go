@@ -46,9 +46,8 @@ func (c *Client) addNewApps(p directoryChange) {
 }
 
 func (c *Client) addImplicit(app fleet.App) {
-	if c.add(app, false); c.session.Watches(app) {
-		c.implicit[app] = true
-	}
+	c.add(app, false)
+	c.implicit[app] = true
 }
 
 // updateAllApps adds apps that a limit had kept out, and notes whether an app may be

@@ -7,7 +7,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/watch"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
 )
 
 // Limits of the apps that are watched in a region although the directory does not have them there.
@@ -29,25 +28,22 @@ type Feed struct {
 
 	mu       Locker // guards the fields below
 	core     *watch.Region
-	orders   []canary.Order // a buffer: see consultCanaries
 	inboxes  map[watch.Subscriber]*inbox
 	unproven *rate.Limiter
 	unlisted *rate.Limiter
 	askers   map[string]*rate.Limiter // each client's part of unlisted, by Connection.Name
 }
 
-// NewFeed returns the feed of a region, with the last known machines of an earlier run. It calls
+// NewFeed returns the feed of a region, with what an earlier run has saved. It calls
 // updated after each Update and after new subscriptions, which may leave requests for the gateway.
-func (h *Hub) NewFeed(name fleet.Region, known []watch.LastKnown, updated func()) *Feed {
+func (h *Hub) NewFeed(name fleet.Region, saved watch.Saved, updated func()) *Feed {
 	f := &Feed{
 		hub: h, name: name, updated: updated, mu: h.cfg.NewLock(), core: watch.NewRegion(name),
 		inboxes: map[watch.Subscriber]*inbox{}, unproven: rate.NewLimiter(unprovenRate, unprovenBurst),
 		unlisted: rate.NewLimiter(unprovenRate, unprovenBurst), askers: map[string]*rate.Limiter{},
 	}
-	if !h.cfg.NoCanary {
-		f.core.UseCanaries()
-	}
-	f.core.LoadLastKnown(known)
+	f.core.Load(saved)
+	h.addFeed(f)
 	return f
 }
 
@@ -64,28 +60,32 @@ func (f *Feed) Update(fn func(*watch.Region)) {
 	f.updated()
 }
 
-// exchange calls fn, passes the region's notes to the canaries and their orders to the region,
-// and then wakes the clients that have work. It releases the lock also if fn panics, as the
-// clients watch other regions too.
+// exchange calls fn, lets the gate decide, and then wakes the clients that have work. It releases the lock
+// also if fn panics, as the clients watch other regions too.
 func (f *Feed) exchange(fn func(*watch.Region)) {
-	var e effects
+	var falls []string
 	var toWake, toTell []*inbox
 	var rerouted []fleet.App
+	switches := f.hub.cfg.Switches()
 	f.Read(func(core *watch.Region) {
+		core.Gate.Advance(f.hub.cfg.Now().Mono, switches.NoCanary, switches.DeniedApps)
 		fn(core)
-		e = f.consultCanaries()
+		core.Gate.Settle()
+		falls = core.Gate.TakeFalls()
 		for _, sub := range core.TakeToWake() {
 			if in := f.inboxes[sub]; in != nil {
 				toWake = append(toWake, in)
 			}
 		}
 		var subscribers []watch.Subscriber
-		rerouted, subscribers = core.TakeRouted()
+		rerouted, subscribers = core.Routed.Take()
 		for _, sub := range subscribers {
 			toTell = append(toTell, f.inboxes[sub])
 		}
 	})
-	f.hub.carryOut(e)
+	for _, proxy := range falls {
+		f.hub.cfg.Fell(proxy)
+	}
 	for _, in := range toTell {
 		for _, app := range rerouted {
 			in.addChange(directoryChange{f.name, app})
@@ -97,52 +97,17 @@ func (f *Feed) exchange(fn func(*watch.Region)) {
 	}
 }
 
-// consultCanaries passes the region's notes to the canaries, and their orders to the region. It keeps the
-// memory of both until a call without notes, which comes every second. f.mu must be held.
-func (f *Feed) consultCanaries() effects {
-	notes := f.core.TakeNotes()
-	if len(notes) == 0 {
-		f.orders = nil
-		return effects{}
-	}
-	e := f.hub.locked(func(canaries *canary.Core) { f.orders = canaries.NoteAndOrder(f.name, notes, f.orders) })
-	f.core.ReuseNotes(notes)
-	f.core.Obey(f.orders)
-	return e
-}
-
-// obey carries out the orders that wait for the region.
-func (f *Feed) obey() { f.exchange(func(core *watch.Region) { core.Obey(f.takeOrders()) }) }
-
-func (f *Feed) takeOrders() []canary.Order {
-	f.hub.mu.Lock()
-	defer f.hub.mu.Unlock()
-	return f.hub.canaries.Orders(f.name)
-}
-
-// try returns the events that give changes of one app to a canary, and those that must precede them.
-func (f *Feed) try(sub watch.Subscriber, changes []canary.Change) (earlier, events []watch.Event) {
-	f.exchange(func(core *watch.Region) {
-		core.Obey(f.takeOrders()) // one may take back an earlier version
-		earlier = core.DrainApp(sub, changes[0].App, eventsPerRegion)
-		events = core.Try(sub, changes)
-	})
-	return earlier, events
-}
-
 func (f *Feed) join(c *Client) {
 	f.Read(func(core *watch.Region) {
 		f.inboxes[c.id] = c.inbox
-		core.SetRole(c.id, c.role)
-		if c.home == f.name {
-			core.SetAtHome(c.id)
-		}
+		core.Join(c.id, c.newest || c.home == f.name)
 	})
 }
 
-func (f *Feed) leave(sub watch.Subscriber) {
+func (f *Feed) leave(sub watch.Subscriber, saidGoodbye bool) {
 	f.Update(func(core *watch.Region) {
 		delete(f.inboxes, sub)
+		core.Gate.RemoveProxy(sub, saidGoodbye)
 		core.Leave(sub)
 	})
 }

@@ -1,17 +1,16 @@
-// Package hub connects the watches of a router: one Feed for each region, one Client for each
-// watcher, and the canaries between them. Packages regionwatch and clientwatch add the streams and
-// goroutines, and the simulators add virtual ones, so all of them run the same code.
+// Package hub connects the watches of a router: one Feed for each region, and one Client for each
+// watcher. Packages regionwatch and clientwatch add the streams and goroutines, and the simulators add
+// virtual ones, so all of them run the same code.
 //
-// An update of a machine takes this path:
+// A new row takes this path:
 //
-//	Feed.Update      stores it in the region's watch.Region, which reports it to the canaries
-//	Client.Step      sends it to one proxy, in a batch
-//	Client.Handle    takes that proxy's answer; the region then queues it for all others
-//	Client.Step      combines it with the app's machines in other regions, and sends it
+//	Feed.Update    stores it in the region's watch.Region, whose gate keeps it from foreign clients
+//	Client.Step    asks the checking proxies of its home about it
+//	Client.Handle  takes the first survival; the region then queues the row for the foreign clients
+//	Client.Step    combines it with the app's machines in other regions, and sends it
 //
 // The package does no I/O, starts no goroutine, and gets its clock and its locks from the caller.
-// Each Feed has a lock of its own, so a region delays no other one. A Feed holds that lock while
-// it takes the Hub's, so that its notes and orders stay in order. No callback is made under a lock.
+// Each Feed has a lock of its own, so a region delays no other one.
 //
 // This package is not a supported API: any release may change it.
 package hub
@@ -24,7 +23,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/router/directory"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/gate"
 )
 
 // Directory is the router's copy of the global directory.
@@ -46,26 +46,31 @@ type Locker interface {
 
 // Config configures a Hub. Its functions must not block.
 type Config struct {
-	Directory  Directory
-	Now        func() instant.Instant
-	Feed       func(fleet.Region) *Feed // returns a region's feed, which it makes with NewFeed the first time
-	Reschedule func()                   // Advance must be called sooner than it has said
-	Report     func(canary.Event)       // nil discards
-	DeniedApps func() []string          // apps that no client gets; nil means none
-	NewLock    func() Locker            // nil if one goroutine makes all calls
-	NoCanary   bool                     // every change goes to all clients at once, and that cannot be switched
-	NoAsking   bool                     // the directory alone says that an app runs nowhere; only for simulations
+	Directory Directory
+	Now       func() instant.Instant
+	Feed      func(fleet.Region) *Feed // returns a region's feed, which it makes with NewFeed the first time
+	Switches  func() Switches          // nil means none
+	Fell      func(proxy string)       // a proxy has vanished or broken in a trial; may be nil
+	NewLock   func() Locker            // nil if one goroutine makes all calls
+	NoAsking  bool                     // the directory alone says that an app runs nowhere; only for simulations
 }
 
-// Hub has the canaries and the clients of one router. Safe for concurrent use, given
-// Config.NewLock.
+// Switches are an operator's settings for all gates.
+type Switches struct {
+	NoCanary   bool     // every row passes at once
+	DeniedApps []string // their new rows stay in their regions
+}
+
+// Hub has the feeds and the clients of one router. Safe for concurrent use, given Config.NewLock.
 type Hub struct {
 	cfg Config
 
 	mu       Locker // guards the fields below
-	canaries *canary.Core
-	clients  map[canary.Watcher]*Client
-	timerAt  time.Duration    // when the caller will call Advance
+	lastID   watch.Subscriber
+	clients  map[watch.Subscriber]*Client
+	feeds    map[fleet.Region]*Feed
+	saved    []gate.Saved     // of regions that have no feed yet
+	routers  []string         // see SetOtherRouters; never modified
 	removals map[string]int64 // see SetRemoval; replaced as a whole, never modified
 }
 
@@ -79,81 +84,13 @@ func New(cfg Config) *Hub {
 	if cfg.NewLock == nil {
 		cfg.NewLock = func() Locker { return noLock{} }
 	}
-	if cfg.DeniedApps == nil {
-		cfg.DeniedApps = func() []string { return nil }
+	if cfg.Switches == nil {
+		cfg.Switches = func() Switches { return Switches{} }
 	}
-	if cfg.Report == nil {
-		cfg.Report = func(canary.Event) {}
+	if cfg.Fell == nil {
+		cfg.Fell = func(string) {}
 	}
-	h := &Hub{cfg: cfg, mu: cfg.NewLock(), canaries: canary.New(), clients: map[canary.Watcher]*Client{}}
-	h.canaries.SetOff(cfg.NoCanary)
-	return h
-}
-
-// Advance does what is due, and returns how soon it must be called again: within a second. off
-// switches the canaries off.
-func (h *Hub) Advance(off bool) (wait time.Duration) {
-	regions := h.regionSettings()
-	h.Canaries(func(core *canary.Core) {
-		core.SetRegions(regions)
-		core.SetOff(off || h.cfg.NoCanary)
-		now := h.cfg.Now().Mono
-		h.timerAt = min(core.Next(), now+time.Second)
-		wait = max(h.timerAt-now, 0)
-	})
-	return wait
-}
-
-func (h *Hub) regionSettings() map[fleet.Region]canary.Region {
-	out := map[fleet.Region]canary.Region{}
-	for _, name := range h.cfg.Directory.Regions() {
-		st, _ := h.cfg.Directory.AppStatus(name, "")
-		out[name] = canary.Region{Locality: st.Locality, HomeOnly: st.HomeOnly, Draining: st.Draining}
-	}
-	return out
-}
-
-// Canaries calls fn with the canaries, and carries out what follows.
-func (h *Hub) Canaries(fn func(*canary.Core)) { h.carryOut(h.locked(fn)) }
-
-// effects is what remains to be done after a call of the canaries, without any lock.
-type effects struct {
-	batches    []*Client      // that have one to send
-	regions    []fleet.Region // that have orders
-	events     []canary.Event
-	reschedule bool
-}
-
-func (h *Hub) locked(fn func(*canary.Core)) (e effects) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.canaries.Advance(h.cfg.Now().Mono)
-	fn(h.canaries)
-	for _, id := range h.canaries.TakeToWake() {
-		if c := h.clients[id]; c != nil {
-			e.batches = append(e.batches, c)
-		}
-	}
-	e.regions, e.events = h.canaries.Ordered(), h.canaries.TakeEvents()
-	if next := h.canaries.Next(); next < h.timerAt {
-		h.timerAt, e.reschedule = next, true
-	}
-	return e
-}
-
-func (h *Hub) carryOut(e effects) {
-	for _, region := range e.regions {
-		h.cfg.Feed(region).obey()
-	}
-	for _, c := range e.batches {
-		c.inbox.addBatch()
-	}
-	for _, event := range e.events {
-		h.cfg.Report(event)
-	}
-	if e.reschedule {
-		h.cfg.Reschedule()
-	}
+	return &Hub{cfg: cfg, mu: cfg.NewLock(), clients: map[watch.Subscriber]*Client{}, feeds: map[fleet.Region]*Feed{}}
 }
 
 // DirectoryChanged tells all clients that a region's status for an app may have changed. An
@@ -164,9 +101,9 @@ func (h *Hub) DirectoryChanged(region fleet.Region, app fleet.App) {
 	}
 }
 
-// ClientCount returns how many clients there are. The two watches of a proxy with a home count as one.
+// ClientCount returns how many clients there are. Those that come only for trials do not count.
 func (h *Hub) ClientCount() int {
-	return len(slices.DeleteFunc(h.Clients(), func(c *Client) bool { return c.part == canary.AtHome }))
+	return len(slices.DeleteFunc(h.Clients(), func(c *Client) bool { return c.onlyTrials }))
 }
 
 // Clients returns the clients, in the order in which they came.

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // maxNewApps is the number of waiting changes from which on new apps are noted as a change
@@ -29,8 +31,9 @@ type inbox struct {
 	mu      Locker // guards the fields below
 	apps    map[fleet.App]struct{}
 	changes map[directoryChange]struct{}
-	regions []fleet.Region // that have events for the client, in the order of their turns
-	batch   bool           // the canaries have one for the client
+	regions []fleet.Region            // that have events for the client, in the order of their turns
+	release []*routerv1.WatchResponse // orders to try a withheld row again
+	proxy   Proxy                     // as the client has last described itself
 }
 
 func (in *inbox) addApp(app fleet.App) {
@@ -101,16 +104,35 @@ func (in *inbox) takeRegions(n int) (regions []fleet.Region, more bool) {
 	return regions, true
 }
 
-func (in *inbox) addBatch() {
+func (in *inbox) addRelease(release *routerv1.WatchResponse) {
 	in.mu.Lock()
-	in.batch = true
+	if in.proxy.State != nil && len(in.release) < maxWithheld {
+		in.release = append(in.release, release)
+	}
 	in.mu.Unlock()
 	in.wake()
 }
 
-func (in *inbox) takeBatch() (due bool) {
+func (in *inbox) takeReleases() []*routerv1.WatchResponse {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	due, in.batch = in.batch, false
-	return due
+	out := in.release
+	in.release = nil
+	return out
+}
+
+func (in *inbox) setProxy(p Proxy, now time.Duration) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	p.BrokenSince = now
+	if in.proxy.IsBroken() {
+		p.BrokenSince = in.proxy.BrokenSince
+	}
+	in.proxy = p
+}
+
+func (in *inbox) getProxy() Proxy {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.proxy
 }

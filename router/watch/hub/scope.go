@@ -23,7 +23,7 @@ type scope struct {
 // newScope returns nil unless the client asks for a scope.
 func newScope(conn Connection) *scope {
 	hello := conn.Hello
-	if conn.OnlyHome || !hello.GetAllApps() || !hello.GetServedOnly() {
+	if !hello.GetAllApps() || !hello.GetServedOnly() {
 		return nil
 	}
 	return &scope{states: map[fleet.Region]watch.RoutedState{}}
@@ -55,13 +55,13 @@ func (c *Client) followRouted(region fleet.Region) (state watch.RoutedState) {
 	if c.mayUse(region) && c.hub.cfg.Directory.AppCount(region) > 0 {
 		f := c.feed(region)
 		if before == 0 {
-			f.exchange(func(core *watch.Region) { core.WatchRouted(c.id) })
+			f.exchange(func(core *watch.Region) { core.Routed.Watch(c.id) })
 			c.untold = append(c.untold, f)
 		}
 		state = f.routedState()
 		states[region] = state
 	} else if before != 0 {
-		c.feeds[region].Update(func(core *watch.Region) { core.UnwatchRouted(c.id) })
+		c.feeds[region].Update(func(core *watch.Region) { core.Routed.Unwatch(c.id) })
 		delete(states, region)
 	}
 	if state != before {
@@ -93,15 +93,14 @@ func (c *Client) hasRoute(region fleet.Region, app fleet.App) (has bool) {
 		return false
 	}
 	if st := c.appStatus(region, app); st.Class > 0 || !st.MayPrune() {
-		c.feeds[region].Read(func(core *watch.Region) { has = core.IsRouted(app) })
+		c.feeds[region].Read(func(core *watch.Region) { has = core.Routed.Has(app) })
 	}
 	return has
 }
 
 // inScope reports whether some region gives the client a reason to watch an app.
 func (c *Client) inScope(app fleet.App) bool {
-	_, named := c.atHome.named[app]
-	return named || slices.ContainsFunc(c.regions(), func(region fleet.Region) bool {
+	return slices.ContainsFunc(c.regions(), func(region fleet.Region) bool {
 		return c.takesAll(region) && c.appStatus(region, app).Class > 0 || c.scope != nil && c.hasRoute(region, app)
 	})
 }
@@ -113,7 +112,7 @@ func (c *Client) addRoutedApps(p directoryChange) {
 	}
 	apps := []fleet.App{p.app}
 	if p.app == "" {
-		c.feeds[p.region].Read(func(core *watch.Region) { apps = core.RoutedApps() })
+		c.feeds[p.region].Read(func(core *watch.Region) { apps = core.Routed.Apps() })
 	}
 	for _, app := range apps {
 		if c.session.Watches(app) || !c.hasRoute(p.region, app) {
@@ -128,6 +127,6 @@ func (c *Client) addRoutedApps(p directoryChange) {
 }
 
 func (f *Feed) routedState() (state watch.RoutedState) {
-	f.Read(func(core *watch.Region) { state = core.RoutedState() })
+	f.Read(func(core *watch.Region) { state = core.Routed.State() })
 	return state
 }

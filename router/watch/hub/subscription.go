@@ -8,24 +8,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/watch"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
-	"github.com/firebreak-dev/firebreak/router/watch/position"
 )
 
-// add starts to watch an app, unless it is denied. byName says that the client has asked for it.
+// add starts to watch an app. byName says that the client has asked for it.
 func (c *Client) add(app fleet.App, byName bool) {
-	if slices.Contains(c.hub.cfg.DeniedApps(), string(app)) {
-		c.denied[app] = true
-		return
-	}
 	c.session.AddApp(app, c.hub.cfg.Now())
 	c.inbox.addApp(app)
 	starts := c.inbox.allApps && !c.session.HasSentAllApps() // it is ready only once every app is covered
 	if byName && !starts && !c.hub.cfg.NoAsking && !directory.Lists(c.appStatuses(app)) {
 		c.session.AskRegions(app, c.regionsToAsk())
-		delete(c.resumeFrom, app) // the directory's proof may end the client's machines before a region answers
 	}
-	c.hub.Canaries(func(core *canary.Core) { core.AddApp(c.id, app) })
 	for _, region := range c.regions() {
 		c.updateSubscription(region, app)
 	}
@@ -35,14 +27,12 @@ func (c *Client) add(app fleet.App, byName bool) {
 // follow the regions' settings, is no proxy: it shows every machine.
 func (c *Client) regionsToAsk() []fleet.Region {
 	isProxy := c.home != "" || c.regionList.wanted
-	return slices.DeleteFunc(slices.Clone(c.regions()), func(r fleet.Region) bool { return c.leavesOut(r) || isProxy && !c.mayUse(r) })
+	return slices.DeleteFunc(slices.Clone(c.regions()), func(r fleet.Region) bool { return isProxy && !c.mayUse(r) })
 }
 
 func (c *Client) remove(app fleet.App) {
 	delete(c.implicit, app)
 	c.inbox.removeApp(app)
-	c.hub.Canaries(func(core *canary.Core) { core.RemoveApp(c.id, app) })
-	delete(c.resumeFrom, app)
 	for _, region := range c.session.RemoveApp(app) {
 		c.unsubscribe(region, app)
 	}
@@ -50,9 +40,6 @@ func (c *Client) remove(app fleet.App) {
 
 // recheck updates the subscriptions that a change of the directory concerns.
 func (c *Client) recheck(p directoryChange) {
-	if c.part == canary.AtHome && p.region != c.home {
-		return
-	}
 	c.addNewApps(p)
 	if p.app != "" {
 		c.updateSubscription(p.region, p.app)
@@ -71,7 +58,7 @@ func (c *Client) updateSubscription(region fleet.Region, app fleet.App) {
 		}
 		return
 	}
-	st := c.watchStatus(region, app)
+	st := c.appStatus(region, app)
 	switch c.session.UpdateStatus(app, st, func() bool { return c.mayWatch(st.Region, app) }) {
 	case watch.Subscribe:
 		c.subscribe(app, st)
@@ -123,13 +110,7 @@ func (c *Client) subscribe(app fleet.App, st directory.AppStatus) {
 		if st.Class == 0 {
 			core.ForgetLastKnown(app) // the app left the region, so these machines are outdated
 		}
-		i := slices.IndexFunc(c.resumeFrom[app], func(p position.Position) bool { return p.Region == st.Region })
-		if i < 0 {
-			core.Add(c.id, app, now)
-			return
-		}
-		core.Resume(c.id, c.resumeFrom[app][i], now)
-		c.resumeFrom[app] = slices.Delete(c.resumeFrom[app], i, i+1)
+		core.Add(c.id, app, now)
 	})
 }
 
@@ -141,7 +122,7 @@ func (c *Client) unsubscribe(region fleet.Region, app fleet.App) {
 // an app stays subscribed until its last machine has ended, and one that is asked until it has answered.
 func (c *Client) recheckGone(region fleet.Region, events []watch.Event) {
 	for _, e := range events {
-		if e.Kind == watch.Gone || e.Kind == watch.Status || e.Kind == watch.Synced && c.session.Asks(e.App) {
+		if e.Kind == watch.Gone || e.Kind == watch.Held || e.Kind == watch.Status || e.Kind == watch.Synced && c.session.Asks(e.App) {
 			c.updateSubscription(region, e.App)
 		}
 	}

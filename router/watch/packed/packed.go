@@ -87,14 +87,6 @@ func nextField(b []byte) (field protowire.Number, size int) {
 	return field, size
 }
 
-const epochField = 11
-
-// Epoch returns the machine's epoch without decoding the rest.
-func (m Machine) Epoch() uint64 {
-	epoch, _ := protowire.ConsumeVarint(m.value(epochField))
-	return epoch
-}
-
 // Metadata returns the machine's metadata without decoding the rest. It shares m's memory.
 func (m Machine) Metadata() string {
 	text, _ := protowire.ConsumeBytes(m.value(metadataField))

@@ -64,7 +64,6 @@ func AppendRegionMachine(b []byte, interest uint64, machine []byte, workerPositi
 type RouterMachine struct {
 	App, Region    string
 	Machine        string
-	Position       []byte
 	WorkerPosition claim.Position
 	OnTrial        bool
 }
@@ -74,9 +73,6 @@ func (m *RouterMachine) Append(b []byte) []byte {
 	b = protowire.AppendString(append(b, appTag), m.App)
 	b = protowire.AppendString(append(b, regionTag), m.Region)
 	b = protowire.AppendString(append(b, machineTag), m.Machine)
-	if len(m.Position) > 0 {
-		b = protowire.AppendBytes(append(b, positionTag), m.Position)
-	}
 	e := encoder{out: b}
 	e.flag(15, m.OnTrial)
 	e.position(22, m.WorkerPosition)

@@ -1,7 +1,6 @@
 package watchbundle
 
 import (
-	"bytes"
 	"unicode/utf8"
 	"unsafe"
 
@@ -14,7 +13,6 @@ const (
 	appTag            = 1<<3 | bytesType
 	regionTag         = 2<<3 | bytesType
 	machineTag        = 3<<3 | bytesType
-	positionTag       = 9<<3 | bytesType
 	onTrialTag        = 15<<3 | varintType
 	workerPositionTag = 22<<3 | bytesType
 )
@@ -30,7 +28,7 @@ type RouterReader struct {
 
 // Each calls fn with each message of a bundle, or with msg if that is no bundle. It stops at a malformed one.
 //
-// The message of a machine is valid only during the call, but its app, region and position may be kept. The
+// The message of a machine is valid only during the call, but its app and region may be kept. The
 // machine's strings share the memory of the bundle, which must not change. Any other message may be kept.
 func (r *RouterReader) Each(msg *routerv1.WatchResponse, fn func(*routerv1.WatchResponse)) error {
 	bundle := msg.GetBundle()
@@ -66,8 +64,6 @@ func (r *RouterReader) readMachine(entry []byte) bool {
 		case machineTag:
 			machine := onlyMachine(&f, encoded)
 			encoded = unsafe.String(unsafe.SliceData(machine), len(machine))
-		case positionTag:
-			r.msg.Position = bytes.Clone(f.bytes())
 		case onTrialTag:
 			r.msg.OnTrial = f.flag()
 		case workerPositionTag:

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
@@ -48,7 +47,7 @@ func App(ctx context.Context, c *client.Client, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	w := watcher{cfg: cfg, position: map[string][]byte{}, shown: map[machineKey]bool{}}
+	w := watcher{cfg: cfg, shown: map[machineKey]bool{}}
 	return client.Stream{
 		Follow: func(ctx context.Context) (bool, error) {
 			w.received = false
@@ -64,7 +63,6 @@ func App(ctx context.Context, c *client.Client, cfg Config) error {
 // watcher is the state of a watch, which outlasts its connections.
 type watcher struct {
 	cfg      Config
-	position map[string][]byte // for each region, the position from which the watch continues
 	shown    map[machineKey]bool
 	received bool // an event has arrived since the last retry
 	finished bool // with Once: the result is final
@@ -80,7 +78,7 @@ func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 	if err != nil {
 		return err
 	}
-	hello := &routerpb.WatchHello{Client: "firebreak watch", Position: w.resumePosition()}
+	hello := &routerpb.WatchHello{Client: "firebreak watch"}
 	for _, req := range []*routerpb.WatchRequest{
 		{Part: &routerpb.WatchRequest_Hello{Hello: hello}},
 		{Part: &routerpb.WatchRequest_AddApp{AddApp: w.cfg.App}},
@@ -104,29 +102,7 @@ func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 		if err := w.handle(m); err != nil {
 			return err
 		}
-		w.savePosition(m)
 	}
-}
-
-// savePosition records the position of an event. An event that changes machines
-// without a position makes the region's previous position invalid.
-func (w *watcher) savePosition(m *routerpb.WatchResponse) {
-	switch m.GetEvent().(type) {
-	case *routerpb.WatchResponse_Machine, *routerpb.WatchResponse_Gone, *routerpb.WatchResponse_Reset_:
-		delete(w.position, m.GetRegion())
-	}
-	if len(m.GetPosition()) > 0 {
-		w.position[m.GetRegion()] = m.GetPosition()
-	}
-}
-
-// resumePosition returns the positions of all regions for the next connection.
-func (w *watcher) resumePosition() []byte {
-	var out []byte
-	for _, region := range slices.Sorted(maps.Keys(w.position)) {
-		out = append(out, w.position[region]...)
-	}
-	return out
 }
 
 // handle converts a message, and passes it on.

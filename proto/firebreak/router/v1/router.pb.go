@@ -709,11 +709,10 @@ type WatchRequest struct {
 	//	*WatchRequest_AddApp
 	//	*WatchRequest_RemoveApp
 	//	*WatchRequest_Report
-	//	*WatchRequest_Answer
 	//	*WatchRequest_Goodbye
 	//	*WatchRequest_Confirmation
-	//	*WatchRequest_Progress
-	//	*WatchRequest_HomeApp
+	//	*WatchRequest_Check
+	//	*WatchRequest_TrialAnswer
 	//	*WatchRequest_RouteTable
 	Part          isWatchRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
@@ -793,15 +792,6 @@ func (x *WatchRequest) GetReport() *EdgeReport {
 	return nil
 }
 
-func (x *WatchRequest) GetAnswer() *BatchAnswer {
-	if x != nil {
-		if x, ok := x.Part.(*WatchRequest_Answer); ok {
-			return x.Answer
-		}
-	}
-	return nil
-}
-
 func (x *WatchRequest) GetGoodbye() *Goodbye {
 	if x != nil {
 		if x, ok := x.Part.(*WatchRequest_Goodbye); ok {
@@ -820,22 +810,22 @@ func (x *WatchRequest) GetConfirmation() *Confirmation {
 	return nil
 }
 
-func (x *WatchRequest) GetProgress() *CheckProgress {
+func (x *WatchRequest) GetCheck() *CheckState {
 	if x != nil {
-		if x, ok := x.Part.(*WatchRequest_Progress); ok {
-			return x.Progress
+		if x, ok := x.Part.(*WatchRequest_Check); ok {
+			return x.Check
 		}
 	}
 	return nil
 }
 
-func (x *WatchRequest) GetHomeApp() string {
+func (x *WatchRequest) GetTrialAnswer() *TrialAnswer {
 	if x != nil {
-		if x, ok := x.Part.(*WatchRequest_HomeApp); ok {
-			return x.HomeApp
+		if x, ok := x.Part.(*WatchRequest_TrialAnswer); ok {
+			return x.TrialAnswer
 		}
 	}
-	return ""
+	return nil
 }
 
 func (x *WatchRequest) GetRouteTable() *RouteTable {
@@ -867,10 +857,6 @@ type WatchRequest_Report struct {
 	Report *EdgeReport `protobuf:"bytes,5,opt,name=report,proto3,oneof"` // replaces the one before
 }
 
-type WatchRequest_Answer struct {
-	Answer *BatchAnswer `protobuf:"bytes,6,opt,name=answer,proto3,oneof"` // to a batch_end
-}
-
 type WatchRequest_Goodbye struct {
 	Goodbye *Goodbye `protobuf:"bytes,7,opt,name=goodbye,proto3,oneof"` // the router ends the watch
 }
@@ -879,12 +865,12 @@ type WatchRequest_Confirmation struct {
 	Confirmation *Confirmation `protobuf:"bytes,8,opt,name=confirmation,proto3,oneof"` // to a response with confirm
 }
 
-type WatchRequest_Progress struct {
-	Progress *CheckProgress `protobuf:"bytes,9,opt,name=progress,proto3,oneof"` // only in WatchHome
+type WatchRequest_Check struct {
+	Check *CheckState `protobuf:"bytes,11,opt,name=check,proto3,oneof"` // replaces the one before; only if the hello has one
 }
 
-type WatchRequest_HomeApp struct {
-	HomeApp string `protobuf:"bytes,10,opt,name=home_app,json=homeApp,proto3,oneof"` // only in WatchHome: a node of the home has this app, even if the directory lacks it
+type WatchRequest_TrialAnswer struct {
+	TrialAnswer *TrialAnswer `protobuf:"bytes,12,opt,name=trial_answer,json=trialAnswer,proto3,oneof"`
 }
 
 type WatchRequest_RouteTable struct {
@@ -899,45 +885,35 @@ func (*WatchRequest_RemoveApp) isWatchRequest_Part() {}
 
 func (*WatchRequest_Report) isWatchRequest_Part() {}
 
-func (*WatchRequest_Answer) isWatchRequest_Part() {}
-
 func (*WatchRequest_Goodbye) isWatchRequest_Part() {}
 
 func (*WatchRequest_Confirmation) isWatchRequest_Part() {}
 
-func (*WatchRequest_Progress) isWatchRequest_Part() {}
+func (*WatchRequest_Check) isWatchRequest_Part() {}
 
-func (*WatchRequest_HomeApp) isWatchRequest_Part() {}
+func (*WatchRequest_TrialAnswer) isWatchRequest_Part() {}
 
 func (*WatchRequest_RouteTable) isWatchRequest_Part() {}
 
 type WatchHello struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Client string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// Where to go on: the latest position of each app in each region, opaque,
-	// one after the other in any order, at most 3 MiB. An app in a region without
-	// one that holds begins with a reset.
-	Position []byte `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// Also watch every app of the fleet, and each one that comes later. Once the
 	// present ones have their app_synced, the app "*" gets one, and another whenever
 	// its "complete" changes: it says whether an app may be missing. The first
 	// message is a bookmark of "*".
-	AllApps bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
-	// The client answers each batch_end: docs/reference/canary.md.
-	Answers        bool     `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
-	AnswerWithinMs uint32   `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
-	Checks         bool     `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; only such clients are canaries
-	Newest         bool     `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                                         // send each change at once, also a held one: for tools of operators, not for proxies
-	KeepsRoutes    bool     `protobuf:"varint,20,opt,name=keeps_routes,json=keepsRoutes,proto3" json:"keeps_routes,omitempty"`           // send route_decisions; the client answers each route_query
-	Home           string   `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                              // the region of the proxy; empty for none
-	Failover       *Regions `protobuf:"bytes,12,opt,name=failover,proto3" json:"failover,omitempty"`                                     // as in Place
+	AllApps     bool     `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
+	Newest      bool     `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                               // send each change at once, also a held one: for tools of operators, not for proxies
+	KeepsRoutes bool     `protobuf:"varint,20,opt,name=keeps_routes,json=keepsRoutes,proto3" json:"keeps_routes,omitempty"` // send route_decisions; the client answers each route_query
+	Home        string   `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                    // the region of the proxy, whose changes are never held; empty for none
+	Failover    *Regions `protobuf:"bytes,12,opt,name=failover,proto3" json:"failover,omitempty"`                           // as in Place
 	// Narrows all_apps to the apps of the home, and those with a route in a region that the client may
 	// use. Any other app leaves, even with machines, unless the client has added it by name.
-	ServedOnly bool `protobuf:"varint,21,opt,name=served_only,json=servedOnly,proto3" json:"served_only,omitempty"`
-	RegionList bool `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"` // send RegionList events
-	// The client also calls WatchHome, so Watch reports its home as pruned for every app.
-	WithoutHome   bool `protobuf:"varint,22,opt,name=without_home,json=withoutHome,proto3" json:"without_home,omitempty"`
-	Bundles       bool `protobuf:"varint,23,opt,name=bundles,proto3" json:"bundles,omitempty"` // the router may send bundles
+	ServedOnly    bool        `protobuf:"varint,21,opt,name=served_only,json=servedOnly,proto3" json:"served_only,omitempty"`
+	RegionList    bool        `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"` // send RegionList events
+	Bundles       bool        `protobuf:"varint,23,opt,name=bundles,proto3" json:"bundles,omitempty"`                         // the router may send bundles
+	Check         *CheckState `protobuf:"bytes,24,opt,name=check,proto3" json:"check,omitempty"`                              // set by a proxy that answers trials: docs/reference/canary.md
+	OnlyTrials    bool        `protobuf:"varint,25,opt,name=only_trials,json=onlyTrials,proto3" json:"only_trials,omitempty"` // the proxy follows another router, and is here only for the trials of its home
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -979,37 +955,9 @@ func (x *WatchHello) GetClient() string {
 	return ""
 }
 
-func (x *WatchHello) GetPosition() []byte {
-	if x != nil {
-		return x.Position
-	}
-	return nil
-}
-
 func (x *WatchHello) GetAllApps() bool {
 	if x != nil {
 		return x.AllApps
-	}
-	return false
-}
-
-func (x *WatchHello) GetAnswers() bool {
-	if x != nil {
-		return x.Answers
-	}
-	return false
-}
-
-func (x *WatchHello) GetAnswerWithinMs() uint32 {
-	if x != nil {
-		return x.AnswerWithinMs
-	}
-	return 0
-}
-
-func (x *WatchHello) GetChecks() bool {
-	if x != nil {
-		return x.Checks
 	}
 	return false
 }
@@ -1056,13 +1004,6 @@ func (x *WatchHello) GetRegionList() bool {
 	return false
 }
 
-func (x *WatchHello) GetWithoutHome() bool {
-	if x != nil {
-		return x.WithoutHome
-	}
-	return false
-}
-
 func (x *WatchHello) GetBundles() bool {
 	if x != nil {
 		return x.Bundles
@@ -1070,96 +1011,48 @@ func (x *WatchHello) GetBundles() bool {
 	return false
 }
 
-// CheckProgress says that the proxy's check is still running. It shows the router that a missing
-// answer is not the network's fault.
-type CheckProgress struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ElapsedMs     uint32                 `protobuf:"varint,1,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"` // since the last such message, or since the check began
-	Hung          bool                   `protobuf:"varint,2,opt,name=hung,proto3" json:"hung,omitempty"`                            // the check has had its time; no further message follows before an answer
-	Apps          []string               `protobuf:"bytes,3,rep,name=apps,proto3" json:"apps,omitempty"`                             // with hung: the apps of the home whose changes may be the cause; at most 10,000
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CheckProgress) Reset() {
-	*x = CheckProgress{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CheckProgress) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CheckProgress) ProtoMessage() {}
-
-func (x *CheckProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+func (x *WatchHello) GetCheck() *CheckState {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
-func (*CheckProgress) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *CheckProgress) GetElapsedMs() uint32 {
-	if x != nil {
-		return x.ElapsedMs
-	}
-	return 0
-}
-
-func (x *CheckProgress) GetHung() bool {
-	if x != nil {
-		return x.Hung
-	}
-	return false
-}
-
-func (x *CheckProgress) GetApps() []string {
-	if x != nil {
-		return x.Apps
+		return x.Check
 	}
 	return nil
 }
 
-// BatchAnswer says whether the client's proxy works with everything that came before a
-// batch_end. A late answer counts.
-type BatchAnswer struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Batch     uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`         // zero if the client only reports a new value of unchecked
-	Failure   string                 `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`      // why the proxy does not work; empty if it does
-	Unchecked bool                   `protobuf:"varint,3,opt,name=unchecked,proto3" json:"unchecked,omitempty"` // the client has no proxy to test now, so it is no canary
-	// Only in WatchHome: the proxy has not loaded some tried version of these apps, because it has a later one.
-	SkippedApps   []string `protobuf:"bytes,4,rep,name=skipped_apps,json=skippedApps,proto3" json:"skipped_apps,omitempty"`
+func (x *WatchHello) GetOnlyTrials() bool {
+	if x != nil {
+		return x.OnlyTrials
+	}
+	return false
+}
+
+// CheckState says whether a proxy can try rows now.
+type CheckState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Checks        bool                   `protobuf:"varint,1,opt,name=checks,proto3" json:"checks,omitempty"`                     // it has a proxy to test
+	Late          bool                   `protobuf:"varint,2,opt,name=late,proto3" json:"late,omitempty"`                         // its check has run for longer than it should
+	Failure       string                 `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`                    // the error of its last check; empty if that has passed
+	Withheld      []*WithheldRow         `protobuf:"bytes,4,rep,name=withheld,proto3" json:"withheld,omitempty"`                  // at most 1,000
+	CheckUs       int64                  `protobuf:"varint,5,opt,name=check_us,json=checkUs,proto3" json:"check_us,omitempty"`    // how long its last check took
+	WithinMs      int64                  `protobuf:"varint,6,opt,name=within_ms,json=withinMs,proto3" json:"within_ms,omitempty"` // how long a check should take
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *BatchAnswer) Reset() {
-	*x = BatchAnswer{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+func (x *CheckState) Reset() {
+	*x = CheckState{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *BatchAnswer) String() string {
+func (x *CheckState) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*BatchAnswer) ProtoMessage() {}
+func (*CheckState) ProtoMessage() {}
 
-func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+func (x *CheckState) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,35 +1063,400 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
-func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
+// Deprecated: Use CheckState.ProtoReflect.Descriptor instead.
+func (*CheckState) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
 }
 
-func (x *BatchAnswer) GetBatch() uint64 {
+func (x *CheckState) GetChecks() bool {
 	if x != nil {
-		return x.Batch
+		return x.Checks
 	}
-	return 0
+	return false
 }
 
-func (x *BatchAnswer) GetFailure() string {
+func (x *CheckState) GetLate() bool {
+	if x != nil {
+		return x.Late
+	}
+	return false
+}
+
+func (x *CheckState) GetFailure() string {
 	if x != nil {
 		return x.Failure
 	}
 	return ""
 }
 
-func (x *BatchAnswer) GetUnchecked() bool {
+func (x *CheckState) GetWithheld() []*WithheldRow {
 	if x != nil {
-		return x.Unchecked
+		return x.Withheld
+	}
+	return nil
+}
+
+func (x *CheckState) GetCheckUs() int64 {
+	if x != nil {
+		return x.CheckUs
+	}
+	return 0
+}
+
+func (x *CheckState) GetWithinMs() int64 {
+	if x != nil {
+		return x.WithinMs
+	}
+	return 0
+}
+
+// WithheldRow is a row that a proxy does not load, because it has died or failed its check with it.
+type WithheldRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	App           string                 `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
+	Worker        string                 `protobuf:"bytes,3,opt,name=worker,proto3" json:"worker,omitempty"`
+	Id            string                 `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	AgeMs         int64                  `protobuf:"varint,5,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // since the proxy first loaded it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithheldRow) Reset() {
+	*x = WithheldRow{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithheldRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithheldRow) ProtoMessage() {}
+
+func (x *WithheldRow) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithheldRow.ProtoReflect.Descriptor instead.
+func (*WithheldRow) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *WithheldRow) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *WithheldRow) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *WithheldRow) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *WithheldRow) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *WithheldRow) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+// RowVersion names the content of a machine's row.
+type RowVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Digest        uint32                 `protobuf:"fixed32,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowVersion) Reset() {
+	*x = RowVersion{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowVersion) ProtoMessage() {}
+
+func (x *RowVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowVersion.ProtoReflect.Descriptor instead.
+func (*RowVersion) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RowVersion) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *RowVersion) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RowVersion) GetDigest() uint32 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+// Trial asks a proxy to say when it has survived rows of the app in the region. Each row replaces the
+// question about that machine, and the digest 0 ends it. Without an app, the proxy answers at once.
+type Trial struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rows          []*RowVersion          `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trial) Reset() {
+	*x = Trial{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trial) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trial) ProtoMessage() {}
+
+func (x *Trial) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trial.ProtoReflect.Descriptor instead.
+func (*Trial) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Trial) GetRows() []*RowVersion {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+// TrialAnswer answers some rows of a Trial.
+type TrialAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	App           string                 `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
+	Survived      []*RowVersion          `protobuf:"bytes,3,rep,name=survived,proto3" json:"survived,omitempty"`
+	Untested      bool                   `protobuf:"varint,4,opt,name=untested,proto3" json:"untested,omitempty"` // the proxy does not load the app's rows from that region
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrialAnswer) Reset() {
+	*x = TrialAnswer{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrialAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrialAnswer) ProtoMessage() {}
+
+func (x *TrialAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrialAnswer.ProtoReflect.Descriptor instead.
+func (*TrialAnswer) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *TrialAnswer) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *TrialAnswer) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *TrialAnswer) GetSurvived() []*RowVersion {
+	if x != nil {
+		return x.Survived
+	}
+	return nil
+}
+
+func (x *TrialAnswer) GetUntested() bool {
+	if x != nil {
+		return x.Untested
 	}
 	return false
 }
 
-func (x *BatchAnswer) GetSkippedApps() []string {
+// Release tells a proxy to try a withheld row of the app in the region again.
+type Release struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Release) Reset() {
+	*x = Release{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Release) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Release) ProtoMessage() {}
+
+func (x *Release) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
 	if x != nil {
-		return x.SkippedApps
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Release.ProtoReflect.Descriptor instead.
+func (*Release) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Release) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *Release) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// OtherRouters has the addresses of the other routers, which must hear of a proxy's trials too.
+type OtherRouters struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Addresses     []string               `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OtherRouters) Reset() {
+	*x = OtherRouters{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OtherRouters) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OtherRouters) ProtoMessage() {}
+
+func (x *OtherRouters) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OtherRouters.ProtoReflect.Descriptor instead.
+func (*OtherRouters) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *OtherRouters) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
 	}
 	return nil
 }
@@ -1211,7 +1469,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1481,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1494,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
 }
 
 // Confirmation says that the client routes by the change that asked for it.
@@ -1248,7 +1506,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1518,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1531,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
 }
 
 // EdgeReport is what a client says of itself, for operators.
@@ -1314,7 +1572,7 @@ type EdgeReport struct {
 
 func (x *EdgeReport) Reset() {
 	*x = EdgeReport{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1584,7 @@ func (x *EdgeReport) String() string {
 func (*EdgeReport) ProtoMessage() {}
 
 func (x *EdgeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1597,7 @@ func (x *EdgeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeReport.ProtoReflect.Descriptor instead.
 func (*EdgeReport) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *EdgeReport) GetName() string {
@@ -1530,7 +1788,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1800,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1813,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Requests) GetSent() uint32 {
@@ -1600,7 +1858,7 @@ type ProbeFinding struct {
 
 func (x *ProbeFinding) Reset() {
 	*x = ProbeFinding{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +1870,7 @@ func (x *ProbeFinding) String() string {
 func (*ProbeFinding) ProtoMessage() {}
 
 func (x *ProbeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1625,7 +1883,7 @@ func (x *ProbeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeFinding.ProtoReflect.Descriptor instead.
 func (*ProbeFinding) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ProbeFinding) GetRegion() string {
@@ -1678,7 +1936,7 @@ type ClosedPath struct {
 
 func (x *ClosedPath) Reset() {
 	*x = ClosedPath{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1948,7 @@ func (x *ClosedPath) String() string {
 func (*ClosedPath) ProtoMessage() {}
 
 func (x *ClosedPath) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1961,7 @@ func (x *ClosedPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedPath.ProtoReflect.Descriptor instead.
 func (*ClosedPath) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ClosedPath) GetRegion() string {
@@ -1755,7 +2013,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +2025,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +2038,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Place) GetHome() string {
@@ -1834,7 +2092,7 @@ type Spill struct {
 
 func (x *Spill) Reset() {
 	*x = Spill{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +2104,7 @@ func (x *Spill) String() string {
 func (*Spill) ProtoMessage() {}
 
 func (x *Spill) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +2117,7 @@ func (x *Spill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spill.ProtoReflect.Descriptor instead.
 func (*Spill) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Spill) GetApp() string {
@@ -1915,7 +2173,7 @@ type SpillShare struct {
 
 func (x *SpillShare) Reset() {
 	*x = SpillShare{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2185,7 @@ func (x *SpillShare) String() string {
 func (*SpillShare) ProtoMessage() {}
 
 func (x *SpillShare) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2198,7 @@ func (x *SpillShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpillShare.ProtoReflect.Descriptor instead.
 func (*SpillShare) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SpillShare) GetRegion() string {
@@ -1972,29 +2230,26 @@ type WatchResponse struct {
 	//	*WatchResponse_Bookmark
 	//	*WatchResponse_List
 	//	*WatchResponse_Left
-	//	*WatchResponse_BatchEnd
 	//	*WatchResponse_Held
 	//	*WatchResponse_RegionList
-	//	*WatchResponse_Verdicts
 	//	*WatchResponse_RouteDecisions
 	//	*WatchResponse_RouteQuery
 	//	*WatchResponse_Bundle
+	//	*WatchResponse_Trial
+	//	*WatchResponse_Release
+	//	*WatchResponse_OtherRouters
 	Event   isWatchResponse_Event `protobuf_oneof:"event"`
-	OnTrial bool                  `protobuf:"varint,15,opt,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"` // this change has not passed a canary yet: do not save it before the answer
+	OnTrial bool                  `protobuf:"varint,15,opt,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"` // the client is the first proxy that gets this row
 	Confirm bool                  `protobuf:"varint,16,opt,name=confirm,proto3" json:"confirm,omitempty"`                // the router times this change: send a Confirmation once it is in use; a client may ignore this
-	// Where a client goes on, at any router, if this is the last that it took of
-	// this app in this region. It takes the place of the one before; a reset, a
-	// machine or a gone without one ends that.
-	Position       []byte    `protobuf:"bytes,9,opt,name=position,proto3" json:"position,omitempty"`
-	WithoutHome    bool      `protobuf:"varint,19,opt,name=without_home,json=withoutHome,proto3" json:"without_home,omitempty"`         // in the first message, if the router honors that field of the hello
-	WorkerPosition *v1.Point `protobuf:"bytes,22,opt,name=worker_position,json=workerPosition,proto3" json:"worker_position,omitempty"` // as the region sent it with this machine or gone
+	// With machine, gone and held: the latest position of the machine's worker that the router has seen in this app.
+	WorkerPosition *v1.Point `protobuf:"bytes,22,opt,name=worker_position,json=workerPosition,proto3" json:"worker_position,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2261,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2274,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *WatchResponse) GetApp() string {
@@ -2124,15 +2379,6 @@ func (x *WatchResponse) GetLeft() *AppLeft {
 	return nil
 }
 
-func (x *WatchResponse) GetBatchEnd() *BatchEnd {
-	if x != nil {
-		if x, ok := x.Event.(*WatchResponse_BatchEnd); ok {
-			return x.BatchEnd
-		}
-	}
-	return nil
-}
-
 func (x *WatchResponse) GetHeld() *MachineHeld {
 	if x != nil {
 		if x, ok := x.Event.(*WatchResponse_Held); ok {
@@ -2146,15 +2392,6 @@ func (x *WatchResponse) GetRegionList() *RegionList {
 	if x != nil {
 		if x, ok := x.Event.(*WatchResponse_RegionList); ok {
 			return x.RegionList
-		}
-	}
-	return nil
-}
-
-func (x *WatchResponse) GetVerdicts() *Verdicts {
-	if x != nil {
-		if x, ok := x.Event.(*WatchResponse_Verdicts); ok {
-			return x.Verdicts
 		}
 	}
 	return nil
@@ -2187,6 +2424,33 @@ func (x *WatchResponse) GetBundle() []byte {
 	return nil
 }
 
+func (x *WatchResponse) GetTrial() *Trial {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_Trial); ok {
+			return x.Trial
+		}
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetRelease() *Release {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_Release); ok {
+			return x.Release
+		}
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetOtherRouters() *OtherRouters {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_OtherRouters); ok {
+			return x.OtherRouters
+		}
+	}
+	return nil
+}
+
 func (x *WatchResponse) GetOnTrial() bool {
 	if x != nil {
 		return x.OnTrial
@@ -2197,20 +2461,6 @@ func (x *WatchResponse) GetOnTrial() bool {
 func (x *WatchResponse) GetConfirm() bool {
 	if x != nil {
 		return x.Confirm
-	}
-	return false
-}
-
-func (x *WatchResponse) GetPosition() []byte {
-	if x != nil {
-		return x.Position
-	}
-	return nil
-}
-
-func (x *WatchResponse) GetWithoutHome() bool {
-	if x != nil {
-		return x.WithoutHome
 	}
 	return false
 }
@@ -2251,7 +2501,7 @@ type WatchResponse_AppSynced struct {
 }
 
 type WatchResponse_Bookmark struct {
-	Bookmark *Bookmark `protobuf:"bytes,10,opt,name=bookmark,proto3,oneof"` // nothing changed; only the position moved
+	Bookmark *Bookmark `protobuf:"bytes,10,opt,name=bookmark,proto3,oneof"` // only as the first message of a watch of all apps
 }
 
 type WatchResponse_List struct {
@@ -2262,20 +2512,12 @@ type WatchResponse_Left struct {
 	Left *AppLeft `protobuf:"bytes,12,opt,name=left,proto3,oneof"` // only with all_apps
 }
 
-type WatchResponse_BatchEnd struct {
-	BatchEnd *BatchEnd `protobuf:"bytes,13,opt,name=batch_end,json=batchEnd,proto3,oneof"` // only to clients that answer; of all apps
-}
-
 type WatchResponse_Held struct {
-	Held *MachineHeld `protobuf:"bytes,14,opt,name=held,proto3,oneof"` // only to clients that answer
+	Held *MachineHeld `protobuf:"bytes,14,opt,name=held,proto3,oneof"`
 }
 
 type WatchResponse_RegionList struct {
 	RegionList *RegionList `protobuf:"bytes,17,opt,name=region_list,json=regionList,proto3,oneof"` // only to clients that ask for it; of all apps
-}
-
-type WatchResponse_Verdicts struct {
-	Verdicts *Verdicts `protobuf:"bytes,18,opt,name=verdicts,proto3,oneof"` // only in WatchHome; of all apps
 }
 
 type WatchResponse_RouteDecisions struct {
@@ -2288,6 +2530,18 @@ type WatchResponse_RouteQuery struct {
 
 type WatchResponse_Bundle struct {
 	Bundle []byte `protobuf:"bytes,23,opt,name=bundle,proto3,oneof"` // an encoded WatchBundle, only if the hello asks for bundles; no other field is set
+}
+
+type WatchResponse_Trial struct {
+	Trial *Trial `protobuf:"bytes,24,opt,name=trial,proto3,oneof"` // this and the next two: only if the hello has a check
+}
+
+type WatchResponse_Release struct {
+	Release *Release `protobuf:"bytes,25,opt,name=release,proto3,oneof"`
+}
+
+type WatchResponse_OtherRouters struct {
+	OtherRouters *OtherRouters `protobuf:"bytes,26,opt,name=other_routers,json=otherRouters,proto3,oneof"`
 }
 
 func (*WatchResponse_Machine) isWatchResponse_Event() {}
@@ -2308,19 +2562,21 @@ func (*WatchResponse_List) isWatchResponse_Event() {}
 
 func (*WatchResponse_Left) isWatchResponse_Event() {}
 
-func (*WatchResponse_BatchEnd) isWatchResponse_Event() {}
-
 func (*WatchResponse_Held) isWatchResponse_Event() {}
 
 func (*WatchResponse_RegionList) isWatchResponse_Event() {}
-
-func (*WatchResponse_Verdicts) isWatchResponse_Event() {}
 
 func (*WatchResponse_RouteDecisions) isWatchResponse_Event() {}
 
 func (*WatchResponse_RouteQuery) isWatchResponse_Event() {}
 
 func (*WatchResponse_Bundle) isWatchResponse_Event() {}
+
+func (*WatchResponse_Trial) isWatchResponse_Event() {}
+
+func (*WatchResponse_Release) isWatchResponse_Event() {}
+
+func (*WatchResponse_OtherRouters) isWatchResponse_Event() {}
 
 // WatchBundle stands for its messages, one after the other. It contains no bundle, and has at most
 // 32 KiB or a single message.
@@ -2333,7 +2589,7 @@ type WatchBundle struct {
 
 func (x *WatchBundle) Reset() {
 	*x = WatchBundle{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2601,7 @@ func (x *WatchBundle) String() string {
 func (*WatchBundle) ProtoMessage() {}
 
 func (x *WatchBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2614,7 @@ func (x *WatchBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBundle.ProtoReflect.Descriptor instead.
 func (*WatchBundle) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WatchBundle) GetMessages() []*WatchResponse {
@@ -2366,154 +2622,6 @@ func (x *WatchBundle) GetMessages() []*WatchResponse {
 		return x.Messages
 	}
 	return nil
-}
-
-// Verdicts says which changes of its home a proxy must not take from its node yet. It replaces the
-// message before. The other two verdicts are machines: one with on_trial means "try this version", and
-// any other means "go". A change without a verdict applies after a second.
-type Verdicts struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	WaitingApps    []string               `protobuf:"bytes,1,rep,name=waiting_apps,json=waitingApps,proto3" json:"waiting_apps,omitempty"`          // their changes wait longer by waited_ms
-	WaitedMs       uint32                 `protobuf:"varint,2,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`                  // for how long canaries have been busy with them since the last message
-	HeldApps       []string               `protobuf:"bytes,3,rep,name=held_apps,json=heldApps,proto3" json:"held_apps,omitempty"`                   // the changes that they have now wait until the router says go
-	DeniedMachines []*DeniedMachine       `protobuf:"bytes,4,rep,name=denied_machines,json=deniedMachines,proto3" json:"denied_machines,omitempty"` // likewise
-	DeniedApps     []string               `protobuf:"bytes,5,rep,name=denied_apps,json=deniedApps,proto3" json:"denied_apps,omitempty"`             // likewise, and their withdrawals too: the router's control file denies them
-	Outdated       bool                   `protobuf:"varint,6,opt,name=outdated,proto3" json:"outdated,omitempty"`                                  // the router does not see the home, so only denied_apps counts
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
-}
-
-func (x *Verdicts) Reset() {
-	*x = Verdicts{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Verdicts) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Verdicts) ProtoMessage() {}
-
-func (x *Verdicts) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Verdicts.ProtoReflect.Descriptor instead.
-func (*Verdicts) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
-}
-
-func (x *Verdicts) GetWaitingApps() []string {
-	if x != nil {
-		return x.WaitingApps
-	}
-	return nil
-}
-
-func (x *Verdicts) GetWaitedMs() uint32 {
-	if x != nil {
-		return x.WaitedMs
-	}
-	return 0
-}
-
-func (x *Verdicts) GetHeldApps() []string {
-	if x != nil {
-		return x.HeldApps
-	}
-	return nil
-}
-
-func (x *Verdicts) GetDeniedMachines() []*DeniedMachine {
-	if x != nil {
-		return x.DeniedMachines
-	}
-	return nil
-}
-
-func (x *Verdicts) GetDeniedApps() []string {
-	if x != nil {
-		return x.DeniedApps
-	}
-	return nil
-}
-
-func (x *Verdicts) GetOutdated() bool {
-	if x != nil {
-		return x.Outdated
-	}
-	return false
-}
-
-// DeniedMachine is a machine whose newest version an operator has denied.
-type DeniedMachine struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
-	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeniedMachine) Reset() {
-	*x = DeniedMachine{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeniedMachine) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeniedMachine) ProtoMessage() {}
-
-func (x *DeniedMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeniedMachine.ProtoReflect.Descriptor instead.
-func (*DeniedMachine) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *DeniedMachine) GetApp() string {
-	if x != nil {
-		return x.App
-	}
-	return ""
-}
-
-func (x *DeniedMachine) GetWorker() string {
-	if x != nil {
-		return x.Worker
-	}
-	return ""
-}
-
-func (x *DeniedMachine) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
 }
 
 // RegionList has the settings of all regions, and replaces the list before. It comes before the
@@ -2530,7 +2638,7 @@ type RegionList struct {
 
 func (x *RegionList) Reset() {
 	*x = RegionList{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2650,7 @@ func (x *RegionList) String() string {
 func (*RegionList) ProtoMessage() {}
 
 func (x *RegionList) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2663,7 @@ func (x *RegionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionList.ProtoReflect.Descriptor instead.
 func (*RegionList) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RegionList) GetRegions() []*RegionInfo {
@@ -2572,64 +2680,20 @@ func (x *RegionList) GetRemovals() map[string]int64 {
 	return nil
 }
 
-// BatchEnd asks for a BatchAnswer. The next one comes after the answer. A batch may be empty.
-type BatchEnd struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Batch         uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *BatchEnd) Reset() {
-	*x = BatchEnd{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *BatchEnd) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*BatchEnd) ProtoMessage() {}
-
-func (x *BatchEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use BatchEnd.ProtoReflect.Descriptor instead.
-func (*BatchEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
-}
-
-func (x *BatchEnd) GetBatch() uint64 {
-	if x != nil {
-		return x.Batch
-	}
-	return 0
-}
-
-// MachineHeld stands in a list for a machine of which the router has only a version that has
-// not passed a canary. The client keeps the version that it has, if it has one.
+// MachineHeld stands for a machine of which the router has only a version that has not passed a trial. A
+// client that has another version from elsewhere keeps it, as far as the addresses and ports are the same.
 type MachineHeld struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	State         *v12.Machine           `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // the newest version, with only its addresses, ports, state and health
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MachineHeld) Reset() {
 	*x = MachineHeld{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2705,7 @@ func (x *MachineHeld) String() string {
 func (*MachineHeld) ProtoMessage() {}
 
 func (x *MachineHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2718,7 @@ func (x *MachineHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineHeld.ProtoReflect.Descriptor instead.
 func (*MachineHeld) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MachineHeld) GetWorker() string {
@@ -2671,6 +2735,13 @@ func (x *MachineHeld) GetId() string {
 	return ""
 }
 
+func (x *MachineHeld) GetState() *v12.Machine {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
 type RegionReset struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2679,7 +2750,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +2762,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +2775,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 type Bookmark struct {
@@ -2715,7 +2786,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +2798,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +2811,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 // AppLeft ends the watch of an app that the client has not added by name: it has
@@ -2754,7 +2825,7 @@ type AppLeft struct {
 
 func (x *AppLeft) Reset() {
 	*x = AppLeft{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2837,7 @@ func (x *AppLeft) String() string {
 func (*AppLeft) ProtoMessage() {}
 
 func (x *AppLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2850,7 @@ func (x *AppLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
 func (*AppLeft) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -2794,7 +2865,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +2877,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +2890,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -2844,7 +2915,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2856,7 +2927,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2869,7 +2940,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
 }
 
 type AppSynced struct {
@@ -2882,7 +2953,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +2965,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +2978,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -2926,17 +2997,20 @@ func (x *AppSynced) GetCoverage() []*v1.Coverage {
 
 // RegionStatus says how a region's part of the answer stands from now on.
 type RegionStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Coverage      *v1.Coverage           `protobuf:"bytes,1,opt,name=coverage,proto3" json:"coverage,omitempty"`
-	Held          uint32                 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`   // machines of the app that a trial or a denial keeps out of the list
-	Waits         bool                   `protobuf:"varint,3,opt,name=waits,proto3" json:"waits,omitempty"` // the region answers; its part is stale only because the router keeps changes back
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Coverage *v1.Coverage           `protobuf:"bytes,1,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	Held     uint32                 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`   // machines of the app that a trial or a denial keeps out of the list
+	Waits    bool                   `protobuf:"varint,3,opt,name=waits,proto3" json:"waits,omitempty"` // the region answers; its part is stale only because the router keeps changes back
+	// While the region does not answer: the client has been sent all the app's machines of these workers, as of
+	// these positions. So it can tell which have ended.
+	WorkerPositions []*v1.Point `protobuf:"bytes,4,rep,name=worker_positions,json=workerPositions,proto3" json:"worker_positions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +3022,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3035,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -2985,6 +3059,13 @@ func (x *RegionStatus) GetWaits() bool {
 	return false
 }
 
+func (x *RegionStatus) GetWorkerPositions() []*v1.Point {
+	if x != nil {
+		return x.WorkerPositions
+	}
+	return nil
+}
+
 type ListAppHealthRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2993,7 +3074,7 @@ type ListAppHealthRequest struct {
 
 func (x *ListAppHealthRequest) Reset() {
 	*x = ListAppHealthRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3086,7 @@ func (x *ListAppHealthRequest) String() string {
 func (*ListAppHealthRequest) ProtoMessage() {}
 
 func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3099,7 @@ func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListAppHealthRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 type ListAppHealthResponse struct {
@@ -3032,7 +3113,7 @@ type ListAppHealthResponse struct {
 
 func (x *ListAppHealthResponse) Reset() {
 	*x = ListAppHealthResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3125,7 @@ func (x *ListAppHealthResponse) String() string {
 func (*ListAppHealthResponse) ProtoMessage() {}
 
 func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3138,7 @@ func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListAppHealthResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListAppHealthResponse) GetApp() string {
@@ -3089,7 +3170,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3101,7 +3182,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3114,7 +3195,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 type ListRegionsResponse struct {
@@ -3126,7 +3207,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3219,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3232,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -3179,7 +3260,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3272,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3204,7 +3285,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -3289,7 +3370,7 @@ type OrderVersions struct {
 
 func (x *OrderVersions) Reset() {
 	*x = OrderVersions{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3382,7 @@ func (x *OrderVersions) String() string {
 func (*OrderVersions) ProtoMessage() {}
 
 func (x *OrderVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3395,7 @@ func (x *OrderVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderVersions.ProtoReflect.Descriptor instead.
 func (*OrderVersions) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OrderVersions) GetDrain() int64 {
@@ -3345,7 +3426,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3357,7 +3438,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3370,7 +3451,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Transit) GetTier() string {
@@ -3409,7 +3490,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3421,7 +3502,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3434,7 +3515,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 type StatusResponse struct {
@@ -3462,7 +3543,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3555,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3568,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -3627,7 +3708,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +3720,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +3733,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -3728,7 +3809,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3821,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3834,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -3778,7 +3859,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3790,7 +3871,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3803,7 +3884,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 type ReportStopRequest struct {
@@ -3814,7 +3895,7 @@ type ReportStopRequest struct {
 
 func (x *ReportStopRequest) Reset() {
 	*x = ReportStopRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3826,7 +3907,7 @@ func (x *ReportStopRequest) String() string {
 func (*ReportStopRequest) ProtoMessage() {}
 
 func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3839,7 +3920,7 @@ func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopRequest.ProtoReflect.Descriptor instead.
 func (*ReportStopRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 type ReportStopResponse struct {
@@ -3850,7 +3931,7 @@ type ReportStopResponse struct {
 
 func (x *ReportStopResponse) Reset() {
 	*x = ReportStopResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3862,7 +3943,7 @@ func (x *ReportStopResponse) String() string {
 func (*ReportStopResponse) ProtoMessage() {}
 
 func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3875,7 +3956,7 @@ func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopResponse.ProtoReflect.Descriptor instead.
 func (*ReportStopResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
 }
 
 type FleetRequest struct {
@@ -3890,7 +3971,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3902,7 +3983,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3915,7 +3996,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -3953,7 +4034,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +4046,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +4059,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -4035,7 +4116,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +4128,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +4141,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -4110,7 +4191,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4203,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4216,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Process) GetRole() string {
@@ -4277,7 +4358,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4370,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4383,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Trouble) GetKind() string {
@@ -4444,7 +4525,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4456,7 +4537,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4469,7 +4550,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Step) GetText() string {
@@ -4508,7 +4589,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4601,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,14 +4614,14 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
 }
 
 type ListCanariesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Router        string                 `protobuf:"bytes,1,opt,name=router,proto3" json:"router,omitempty"`     // its name
 	Off           bool                   `protobuf:"varint,2,opt,name=off,proto3" json:"off,omitempty"`          // an operator has switched canaries off
-	Canaries      []*Canary              `protobuf:"bytes,3,rep,name=canaries,proto3" json:"canaries,omitempty"` // in the order in which they are chosen; at most 1,000
+	Canaries      []*Canary              `protobuf:"bytes,3,rep,name=canaries,proto3" json:"canaries,omitempty"` // those that can try rows first; at most 1,000
 	Holds         []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`       // those of one app in one region follow each other; at most 1,000
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4548,7 +4629,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4641,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4654,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -4610,9 +4691,9 @@ type Canary struct {
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // in the certificate
 	State          string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // ready; late: it has not answered in time; failed: its check fails
 	Connections    uint32                 `protobuf:"varint,3,opt,name=connections,proto3" json:"connections,omitempty"`
-	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers
-	AnswerWithinMs int64                  `protobuf:"varint,5,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // as its hello says
-	Failure        string                 `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`                                        // of its last answer; empty for none
+	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // how long its last check took, when its state last changed
+	AnswerWithinMs int64                  `protobuf:"varint,5,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // how long a check should take
+	Failure        string                 `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`                                        // of its last check; empty for none
 	Checks         bool                   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests a proxy now; otherwise it is no canary
 	Home           string                 `protobuf:"bytes,8,opt,name=home,proto3" json:"home,omitempty"`                                              // as its hello says
 	unknownFields  protoimpl.UnknownFields
@@ -4621,7 +4702,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4714,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4727,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Canary) GetName() string {
@@ -4705,7 +4786,7 @@ func (x *Canary) GetHome() string {
 	return ""
 }
 
-// Hold is a row that proxies got and have not answered for, while its app waits in its region.
+// Hold is a row that stays in its region because no proxy has survived it, or that a proxy withholds.
 // It is also a row that an operator has denied.
 type Hold struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4724,7 +4805,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +4817,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +4830,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Hold) GetRegion() string {
@@ -4827,7 +4908,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +4920,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +4933,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -4885,7 +4966,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +4978,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +4991,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -4932,7 +5013,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4944,7 +5025,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4957,7 +5038,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -4990,7 +5071,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5002,7 +5083,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +5096,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -5034,7 +5115,7 @@ type ExchangeAcmeEdgesRequest struct {
 
 func (x *ExchangeAcmeEdgesRequest) Reset() {
 	*x = ExchangeAcmeEdgesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5046,7 +5127,7 @@ func (x *ExchangeAcmeEdgesRequest) String() string {
 func (*ExchangeAcmeEdgesRequest) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5059,7 +5140,7 @@ func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ExchangeAcmeEdgesRequest) GetListen() string {
@@ -5078,7 +5159,7 @@ type ExchangeAcmeEdgesResponse struct {
 
 func (x *ExchangeAcmeEdgesResponse) Reset() {
 	*x = ExchangeAcmeEdgesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5171,7 @@ func (x *ExchangeAcmeEdgesResponse) String() string {
 func (*ExchangeAcmeEdgesResponse) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5184,7 @@ func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ExchangeAcmeEdgesResponse) GetEdges() []*AcmeEdge {
@@ -5125,7 +5206,7 @@ type AcmeEdge struct {
 
 func (x *AcmeEdge) Reset() {
 	*x = AcmeEdge{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5137,7 +5218,7 @@ func (x *AcmeEdge) String() string {
 func (*AcmeEdge) ProtoMessage() {}
 
 func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5150,7 +5231,7 @@ func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeEdge.ProtoReflect.Descriptor instead.
 func (*AcmeEdge) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AcmeEdge) GetName() string {
@@ -5184,7 +5265,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5277,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5290,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetRoutesRequest) GetEdge() string {
@@ -5235,7 +5316,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5328,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5341,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetRoutesResponse) GetTable() *RouteTable {
@@ -5281,7 +5362,7 @@ type RouteQuery struct {
 
 func (x *RouteQuery) Reset() {
 	*x = RouteQuery{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5374,7 @@ func (x *RouteQuery) String() string {
 func (*RouteQuery) ProtoMessage() {}
 
 func (x *RouteQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5387,7 @@ func (x *RouteQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteQuery.ProtoReflect.Descriptor instead.
 func (*RouteQuery) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RouteQuery) GetHost() string {
@@ -5338,7 +5419,7 @@ type RouteTable struct {
 
 func (x *RouteTable) Reset() {
 	*x = RouteTable{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5431,7 @@ func (x *RouteTable) String() string {
 func (*RouteTable) ProtoMessage() {}
 
 func (x *RouteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5444,7 @@ func (x *RouteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTable.ProtoReflect.Descriptor instead.
 func (*RouteTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RouteTable) GetHome() string {
@@ -5426,7 +5507,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5438,7 +5519,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5451,7 +5532,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Route) GetRoute() string {
@@ -5530,7 +5611,7 @@ type RefusedClaim struct {
 
 func (x *RefusedClaim) Reset() {
 	*x = RefusedClaim{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5623,7 @@ func (x *RefusedClaim) String() string {
 func (*RefusedClaim) ProtoMessage() {}
 
 func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5636,7 @@ func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedClaim.ProtoReflect.Descriptor instead.
 func (*RefusedClaim) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RefusedClaim) GetClaim() *Route {
@@ -5594,7 +5675,7 @@ type ListNamesakesRequest struct {
 
 func (x *ListNamesakesRequest) Reset() {
 	*x = ListNamesakesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5606,7 +5687,7 @@ func (x *ListNamesakesRequest) String() string {
 func (*ListNamesakesRequest) ProtoMessage() {}
 
 func (x *ListNamesakesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5619,7 +5700,7 @@ func (x *ListNamesakesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamesakesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamesakesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{73}
 }
 
 type ListNamesakesResponse struct {
@@ -5631,7 +5712,7 @@ type ListNamesakesResponse struct {
 
 func (x *ListNamesakesResponse) Reset() {
 	*x = ListNamesakesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5643,7 +5724,7 @@ func (x *ListNamesakesResponse) String() string {
 func (*ListNamesakesResponse) ProtoMessage() {}
 
 func (x *ListNamesakesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5656,7 +5737,7 @@ func (x *ListNamesakesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamesakesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamesakesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListNamesakesResponse) GetNamesakes() []*Namesake {
@@ -5677,7 +5758,7 @@ type Namesake struct {
 
 func (x *Namesake) Reset() {
 	*x = Namesake{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5689,7 +5770,7 @@ func (x *Namesake) String() string {
 func (*Namesake) ProtoMessage() {}
 
 func (x *Namesake) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5702,7 +5783,7 @@ func (x *Namesake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namesake.ProtoReflect.Descriptor instead.
 func (*Namesake) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Namesake) GetInstance() *v1.Instance {
@@ -5773,30 +5854,26 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\tsatisfied\x18\x02 \x01(\bR\tsatisfied\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\x04R\x04rows\x12\x18\n" +
-	"\anotices\x18\x05 \x03(\tR\anotices\"\xb3\x04\n" +
+	"\anotices\x18\x05 \x03(\tR\anotices\"\xc6\x04\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.router.v1.WatchHelloH\x00R\x05hello\x12\x19\n" +
 	"\aadd_app\x18\x02 \x01(\tH\x00R\x06addApp\x12\x1f\n" +
 	"\n" +
 	"remove_app\x18\x03 \x01(\tH\x00R\tremoveApp\x129\n" +
-	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06report\x12:\n" +
-	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
+	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06report\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbye\x12G\n" +
-	"\fconfirmation\x18\b \x01(\v2!.firebreak.router.v1.ConfirmationH\x00R\fconfirmation\x12@\n" +
-	"\bprogress\x18\t \x01(\v2\".firebreak.router.v1.CheckProgressH\x00R\bprogress\x12\x1b\n" +
-	"\bhome_app\x18\n" +
-	" \x01(\tH\x00R\ahomeApp\x12B\n" +
+	"\fconfirmation\x18\b \x01(\v2!.firebreak.router.v1.ConfirmationH\x00R\fconfirmation\x127\n" +
+	"\x05check\x18\v \x01(\v2\x1f.firebreak.router.v1.CheckStateH\x00R\x05check\x12E\n" +
+	"\ftrial_answer\x18\f \x01(\v2 .firebreak.router.v1.TrialAnswerH\x00R\vtrialAnswer\x12B\n" +
 	"\vroute_table\x18\x14 \x01(\v2\x1f.firebreak.router.v1.RouteTableH\x00R\n" +
 	"routeTableB\x06\n" +
-	"\x04partJ\x04\b\x04\x10\x05R\x03ack\"\xcb\x03\n" +
+	"\x04partJ\x04\b\x04\x10\x05J\x04\b\x06\x10\aJ\x04\b\t\x10\n" +
+	"J\x04\b\n" +
+	"\x10\vR\x03ackR\x06answerR\bprogressR\bhome_app\"\xe1\x03\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
-	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\fR\bposition\x12\x19\n" +
-	"\ball_apps\x18\x04 \x01(\bR\aallApps\x12\x18\n" +
-	"\aanswers\x18\x05 \x01(\bR\aanswers\x12(\n" +
-	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\x12\x16\n" +
-	"\x06checks\x18\a \x01(\bR\x06checks\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x19\n" +
+	"\ball_apps\x18\x04 \x01(\bR\aallApps\x12\x16\n" +
 	"\x06newest\x18\b \x01(\bR\x06newest\x12!\n" +
 	"\fkeeps_routes\x18\x14 \x01(\bR\vkeepsRoutes\x12\x12\n" +
 	"\x04home\x18\t \x01(\tR\x04home\x128\n" +
@@ -5805,19 +5882,42 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"servedOnly\x12\x1f\n" +
 	"\vregion_list\x18\n" +
 	" \x01(\bR\n" +
-	"regionList\x12!\n" +
-	"\fwithout_home\x18\x16 \x01(\bR\vwithoutHome\x12\x18\n" +
-	"\abundles\x18\x17 \x01(\bR\abundlesJ\x04\b\x02\x10\x03R\x04ring\"V\n" +
-	"\rCheckProgress\x12\x1d\n" +
+	"regionList\x12\x18\n" +
+	"\abundles\x18\x17 \x01(\bR\abundles\x125\n" +
+	"\x05check\x18\x18 \x01(\v2\x1f.firebreak.router.v1.CheckStateR\x05check\x12\x1f\n" +
+	"\vonly_trials\x18\x19 \x01(\bR\n" +
+	"onlyTrialsJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04J\x04\b\x05\x10\x06J\x04\b\x06\x10\aJ\x04\b\a\x10\bJ\x04\b\x16\x10\x17R\x04ringR\bpositionR\aanswersR\x10answer_within_msR\x06checksR\fwithout_home\"\xc8\x01\n" +
 	"\n" +
-	"elapsed_ms\x18\x01 \x01(\rR\telapsedMs\x12\x12\n" +
-	"\x04hung\x18\x02 \x01(\bR\x04hung\x12\x12\n" +
-	"\x04apps\x18\x03 \x03(\tR\x04apps\"~\n" +
-	"\vBatchAnswer\x12\x14\n" +
-	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
-	"\afailure\x18\x02 \x01(\tR\afailure\x12\x1c\n" +
-	"\tunchecked\x18\x03 \x01(\bR\tunchecked\x12!\n" +
-	"\fskipped_apps\x18\x04 \x03(\tR\vskippedApps\"\t\n" +
+	"CheckState\x12\x16\n" +
+	"\x06checks\x18\x01 \x01(\bR\x06checks\x12\x12\n" +
+	"\x04late\x18\x02 \x01(\bR\x04late\x12\x18\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\x12<\n" +
+	"\bwithheld\x18\x04 \x03(\v2 .firebreak.router.v1.WithheldRowR\bwithheld\x12\x19\n" +
+	"\bcheck_us\x18\x05 \x01(\x03R\acheckUs\x12\x1b\n" +
+	"\twithin_ms\x18\x06 \x01(\x03R\bwithinMs\"v\n" +
+	"\vWithheldRow\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x10\n" +
+	"\x03app\x18\x02 \x01(\tR\x03app\x12\x16\n" +
+	"\x06worker\x18\x03 \x01(\tR\x06worker\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\x12\x15\n" +
+	"\x06age_ms\x18\x05 \x01(\x03R\x05ageMs\"L\n" +
+	"\n" +
+	"RowVersion\x12\x16\n" +
+	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\aR\x06digest\"<\n" +
+	"\x05Trial\x123\n" +
+	"\x04rows\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RowVersionR\x04rows\"\x90\x01\n" +
+	"\vTrialAnswer\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x10\n" +
+	"\x03app\x18\x02 \x01(\tR\x03app\x12;\n" +
+	"\bsurvived\x18\x03 \x03(\v2\x1f.firebreak.router.v1.RowVersionR\bsurvived\x12\x1a\n" +
+	"\buntested\x18\x04 \x01(\bR\buntested\"1\n" +
+	"\aRelease\x12\x16\n" +
+	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\",\n" +
+	"\fOtherRouters\x12\x1c\n" +
+	"\taddresses\x18\x01 \x03(\tR\taddresses\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
 	"\fConfirmation\"\xb4\b\n" +
 	"\n" +
@@ -5884,7 +5984,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\n" +
 	"SpillShare\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
-	"\apercent\x18\x02 \x01(\rR\apercent\"\xb0\t\n" +
+	"\apercent\x18\x02 \x01(\rR\apercent\"\xf3\t\n" +
 	"\rWatchResponse\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x128\n" +
@@ -5898,48 +5998,35 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bbookmark\x18\n" +
 	" \x01(\v2\x1d.firebreak.router.v1.BookmarkH\x00R\bbookmark\x125\n" +
 	"\x04list\x18\v \x01(\v2\x1f.firebreak.router.v1.ListStatusH\x00R\x04list\x122\n" +
-	"\x04left\x18\f \x01(\v2\x1c.firebreak.router.v1.AppLeftH\x00R\x04left\x12<\n" +
-	"\tbatch_end\x18\r \x01(\v2\x1d.firebreak.router.v1.BatchEndH\x00R\bbatchEnd\x126\n" +
+	"\x04left\x18\f \x01(\v2\x1c.firebreak.router.v1.AppLeftH\x00R\x04left\x126\n" +
 	"\x04held\x18\x0e \x01(\v2 .firebreak.router.v1.MachineHeldH\x00R\x04held\x12B\n" +
 	"\vregion_list\x18\x11 \x01(\v2\x1f.firebreak.router.v1.RegionListH\x00R\n" +
-	"regionList\x12;\n" +
-	"\bverdicts\x18\x12 \x01(\v2\x1d.firebreak.router.v1.VerdictsH\x00R\bverdicts\x12N\n" +
+	"regionList\x12N\n" +
 	"\x0froute_decisions\x18\x14 \x01(\v2#.firebreak.global.v1.RouteDecisionsH\x00R\x0erouteDecisions\x12B\n" +
 	"\vroute_query\x18\x15 \x01(\v2\x1f.firebreak.router.v1.RouteQueryH\x00R\n" +
 	"routeQuery\x12\x18\n" +
-	"\x06bundle\x18\x17 \x01(\fH\x00R\x06bundle\x12\x19\n" +
+	"\x06bundle\x18\x17 \x01(\fH\x00R\x06bundle\x122\n" +
+	"\x05trial\x18\x18 \x01(\v2\x1a.firebreak.router.v1.TrialH\x00R\x05trial\x128\n" +
+	"\arelease\x18\x19 \x01(\v2\x1c.firebreak.router.v1.ReleaseH\x00R\arelease\x12H\n" +
+	"\rother_routers\x18\x1a \x01(\v2!.firebreak.router.v1.OtherRoutersH\x00R\fotherRouters\x12\x19\n" +
 	"\bon_trial\x18\x0f \x01(\bR\aonTrial\x12\x18\n" +
-	"\aconfirm\x18\x10 \x01(\bR\aconfirm\x12\x1a\n" +
-	"\bposition\x18\t \x01(\fR\bposition\x12!\n" +
-	"\fwithout_home\x18\x13 \x01(\bR\vwithoutHome\x12D\n" +
+	"\aconfirm\x18\x10 \x01(\bR\aconfirm\x12D\n" +
 	"\x0fworker_position\x18\x16 \x01(\v2\x1b.firebreak.cluster.v1.PointR\x0eworkerPositionB\a\n" +
-	"\x05event\"M\n" +
+	"\x05eventJ\x04\b\t\x10\n" +
+	"J\x04\b\r\x10\x0eJ\x04\b\x12\x10\x13J\x04\b\x13\x10\x14R\bpositionR\tbatch_endR\bverdictsR\fwithout_home\"M\n" +
 	"\vWatchBundle\x12>\n" +
-	"\bmessages\x18\x01 \x03(\v2\".firebreak.router.v1.WatchResponseR\bmessages\"\xf1\x01\n" +
-	"\bVerdicts\x12!\n" +
-	"\fwaiting_apps\x18\x01 \x03(\tR\vwaitingApps\x12\x1b\n" +
-	"\twaited_ms\x18\x02 \x01(\rR\bwaitedMs\x12\x1b\n" +
-	"\theld_apps\x18\x03 \x03(\tR\bheldApps\x12K\n" +
-	"\x0fdenied_machines\x18\x04 \x03(\v2\".firebreak.router.v1.DeniedMachineR\x0edeniedMachines\x12\x1f\n" +
-	"\vdenied_apps\x18\x05 \x03(\tR\n" +
-	"deniedApps\x12\x1a\n" +
-	"\boutdated\x18\x06 \x01(\bR\boutdated\"I\n" +
-	"\rDeniedMachine\x12\x10\n" +
-	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
-	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\"\xcf\x01\n" +
+	"\bmessages\x18\x01 \x03(\v2\".firebreak.router.v1.WatchResponseR\bmessages\"\xcf\x01\n" +
 	"\n" +
 	"RegionList\x129\n" +
 	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\x12I\n" +
 	"\bremovals\x18\x02 \x03(\v2-.firebreak.router.v1.RegionList.RemovalsEntryR\bremovals\x1a;\n" +
 	"\rRemovalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\" \n" +
-	"\bBatchEnd\x12\x14\n" +
-	"\x05batch\x18\x01 \x01(\x04R\x05batch\"5\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"i\n" +
 	"\vMachineHeld\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"\r\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x122\n" +
+	"\x05state\x18\x03 \x01(\v2\x1c.firebreak.region.v1.MachineR\x05state\"\r\n" +
 	"\vRegionReset\"\n" +
 	"\n" +
 	"\bBookmark\"\t\n" +
@@ -5951,11 +6038,12 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fRegionSynced\"c\n" +
 	"\tAppSynced\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
-	"\bcoverage\x18\x02 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"t\n" +
+	"\bcoverage\x18\x02 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"\xbc\x01\n" +
 	"\fRegionStatus\x12:\n" +
 	"\bcoverage\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\rR\x04held\x12\x14\n" +
-	"\x05waits\x18\x03 \x01(\bR\x05waits\"\x16\n" +
+	"\x05waits\x18\x03 \x01(\bR\x05waits\x12F\n" +
+	"\x10worker_positions\x18\x04 \x03(\v2\x1b.firebreak.cluster.v1.PointR\x0fworkerPositions\"\x16\n" +
 	"\x14ListAppHealthRequest\"\xf5\x01\n" +
 	"\x15ListAppHealthResponse\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12Q\n" +
@@ -6184,12 +6272,11 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"POLICY_ANY\x10\x01\x12\x0e\n" +
 	"\n" +
 	"POLICY_ALL\x10\x02\x12\x11\n" +
-	"\rPOLICY_QUORUM\x10\x032\xd9\v\n" +
+	"\rPOLICY_QUORUM\x10\x032\x81\v\n" +
 	"\rRouterService\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.router.v1.LookupRequest\x1a#.firebreak.router.v1.LookupResponse\x12P\n" +
 	"\x05Query\x12!.firebreak.router.v1.QueryRequest\x1a\".firebreak.router.v1.QueryResponse0\x01\x12R\n" +
-	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12V\n" +
-	"\tWatchHome\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12h\n" +
+	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12h\n" +
 	"\rListAppHealth\x12).firebreak.router.v1.ListAppHealthRequest\x1a*.firebreak.router.v1.ListAppHealthResponse0\x01\x12`\n" +
 	"\vListRegions\x12'.firebreak.router.v1.ListRegionsRequest\x1a(.firebreak.router.v1.ListRegionsResponse\x12Q\n" +
 	"\x06Status\x12\".firebreak.router.v1.StatusRequest\x1a#.firebreak.router.v1.StatusResponse\x12N\n" +
@@ -6218,7 +6305,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                       // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),             // 1: firebreak.router.v1.LookupRequest
@@ -6230,212 +6317,218 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*QueryEnd)(nil),                  // 7: firebreak.router.v1.QueryEnd
 	(*WatchRequest)(nil),              // 8: firebreak.router.v1.WatchRequest
 	(*WatchHello)(nil),                // 9: firebreak.router.v1.WatchHello
-	(*CheckProgress)(nil),             // 10: firebreak.router.v1.CheckProgress
-	(*BatchAnswer)(nil),               // 11: firebreak.router.v1.BatchAnswer
-	(*Goodbye)(nil),                   // 12: firebreak.router.v1.Goodbye
-	(*Confirmation)(nil),              // 13: firebreak.router.v1.Confirmation
-	(*EdgeReport)(nil),                // 14: firebreak.router.v1.EdgeReport
-	(*Requests)(nil),                  // 15: firebreak.router.v1.Requests
-	(*ProbeFinding)(nil),              // 16: firebreak.router.v1.ProbeFinding
-	(*ClosedPath)(nil),                // 17: firebreak.router.v1.ClosedPath
-	(*Place)(nil),                     // 18: firebreak.router.v1.Place
-	(*Spill)(nil),                     // 19: firebreak.router.v1.Spill
-	(*SpillShare)(nil),                // 20: firebreak.router.v1.SpillShare
-	(*WatchResponse)(nil),             // 21: firebreak.router.v1.WatchResponse
-	(*WatchBundle)(nil),               // 22: firebreak.router.v1.WatchBundle
-	(*Verdicts)(nil),                  // 23: firebreak.router.v1.Verdicts
-	(*DeniedMachine)(nil),             // 24: firebreak.router.v1.DeniedMachine
-	(*RegionList)(nil),                // 25: firebreak.router.v1.RegionList
-	(*BatchEnd)(nil),                  // 26: firebreak.router.v1.BatchEnd
-	(*MachineHeld)(nil),               // 27: firebreak.router.v1.MachineHeld
-	(*RegionReset)(nil),               // 28: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),                  // 29: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),                   // 30: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),                // 31: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),              // 32: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),                 // 33: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),              // 34: firebreak.router.v1.RegionStatus
-	(*ListAppHealthRequest)(nil),      // 35: firebreak.router.v1.ListAppHealthRequest
-	(*ListAppHealthResponse)(nil),     // 36: firebreak.router.v1.ListAppHealthResponse
-	(*ListRegionsRequest)(nil),        // 37: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),       // 38: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),                // 39: firebreak.router.v1.RegionInfo
-	(*OrderVersions)(nil),             // 40: firebreak.router.v1.OrderVersions
-	(*Transit)(nil),                   // 41: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),             // 42: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),            // 43: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),               // 44: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),             // 45: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),            // 46: firebreak.router.v1.ForgetResponse
-	(*ReportStopRequest)(nil),         // 47: firebreak.router.v1.ReportStopRequest
-	(*ReportStopResponse)(nil),        // 48: firebreak.router.v1.ReportStopResponse
-	(*FleetRequest)(nil),              // 49: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),             // 50: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),                    // 51: firebreak.router.v1.Runway
-	(*Process)(nil),                   // 52: firebreak.router.v1.Process
-	(*Trouble)(nil),                   // 53: firebreak.router.v1.Trouble
-	(*Step)(nil),                      // 54: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),       // 55: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil),      // 56: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),                    // 57: firebreak.router.v1.Canary
-	(*Hold)(nil),                      // 58: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),        // 59: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),       // 60: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),           // 61: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),          // 62: firebreak.router.v1.DenyHoldResponse
-	(*ExchangeAcmeEdgesRequest)(nil),  // 63: firebreak.router.v1.ExchangeAcmeEdgesRequest
-	(*ExchangeAcmeEdgesResponse)(nil), // 64: firebreak.router.v1.ExchangeAcmeEdgesResponse
-	(*AcmeEdge)(nil),                  // 65: firebreak.router.v1.AcmeEdge
-	(*GetRoutesRequest)(nil),          // 66: firebreak.router.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),         // 67: firebreak.router.v1.GetRoutesResponse
-	(*RouteQuery)(nil),                // 68: firebreak.router.v1.RouteQuery
-	(*RouteTable)(nil),                // 69: firebreak.router.v1.RouteTable
-	(*Route)(nil),                     // 70: firebreak.router.v1.Route
-	(*RefusedClaim)(nil),              // 71: firebreak.router.v1.RefusedClaim
-	(*ListNamesakesRequest)(nil),      // 72: firebreak.router.v1.ListNamesakesRequest
-	(*ListNamesakesResponse)(nil),     // 73: firebreak.router.v1.ListNamesakesResponse
-	(*Namesake)(nil),                  // 74: firebreak.router.v1.Namesake
-	nil,                               // 75: firebreak.router.v1.RegionList.RemovalsEntry
-	nil,                               // 76: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	nil,                               // 77: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),               // 78: firebreak.cluster.v1.Coverage
-	(*v11.Pool)(nil),                  // 79: firebreak.pool.v1.Pool
-	(*v1.Value)(nil),                  // 80: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                    // 81: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),                  // 82: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),               // 83: firebreak.cluster.v1.Instance
-	(*v12.Machine)(nil),               // 84: firebreak.region.v1.Machine
-	(*v12.MachineGone)(nil),           // 85: firebreak.region.v1.MachineGone
-	(*v13.RouteDecisions)(nil),        // 86: firebreak.global.v1.RouteDecisions
-	(*v1.Point)(nil),                  // 87: firebreak.cluster.v1.Point
-	(*v12.StatusResponse)(nil),        // 88: firebreak.region.v1.StatusResponse
-	(*v13.StatusResponse)(nil),        // 89: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),            // 90: firebreak.cluster.v1.Certificate
-	(*v12.MachineCount)(nil),          // 91: firebreak.region.v1.MachineCount
+	(*CheckState)(nil),                // 10: firebreak.router.v1.CheckState
+	(*WithheldRow)(nil),               // 11: firebreak.router.v1.WithheldRow
+	(*RowVersion)(nil),                // 12: firebreak.router.v1.RowVersion
+	(*Trial)(nil),                     // 13: firebreak.router.v1.Trial
+	(*TrialAnswer)(nil),               // 14: firebreak.router.v1.TrialAnswer
+	(*Release)(nil),                   // 15: firebreak.router.v1.Release
+	(*OtherRouters)(nil),              // 16: firebreak.router.v1.OtherRouters
+	(*Goodbye)(nil),                   // 17: firebreak.router.v1.Goodbye
+	(*Confirmation)(nil),              // 18: firebreak.router.v1.Confirmation
+	(*EdgeReport)(nil),                // 19: firebreak.router.v1.EdgeReport
+	(*Requests)(nil),                  // 20: firebreak.router.v1.Requests
+	(*ProbeFinding)(nil),              // 21: firebreak.router.v1.ProbeFinding
+	(*ClosedPath)(nil),                // 22: firebreak.router.v1.ClosedPath
+	(*Place)(nil),                     // 23: firebreak.router.v1.Place
+	(*Spill)(nil),                     // 24: firebreak.router.v1.Spill
+	(*SpillShare)(nil),                // 25: firebreak.router.v1.SpillShare
+	(*WatchResponse)(nil),             // 26: firebreak.router.v1.WatchResponse
+	(*WatchBundle)(nil),               // 27: firebreak.router.v1.WatchBundle
+	(*RegionList)(nil),                // 28: firebreak.router.v1.RegionList
+	(*MachineHeld)(nil),               // 29: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),               // 30: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),                  // 31: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),                   // 32: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),                // 33: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),              // 34: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),                 // 35: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),              // 36: firebreak.router.v1.RegionStatus
+	(*ListAppHealthRequest)(nil),      // 37: firebreak.router.v1.ListAppHealthRequest
+	(*ListAppHealthResponse)(nil),     // 38: firebreak.router.v1.ListAppHealthResponse
+	(*ListRegionsRequest)(nil),        // 39: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),       // 40: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),                // 41: firebreak.router.v1.RegionInfo
+	(*OrderVersions)(nil),             // 42: firebreak.router.v1.OrderVersions
+	(*Transit)(nil),                   // 43: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),             // 44: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),            // 45: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),               // 46: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),             // 47: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),            // 48: firebreak.router.v1.ForgetResponse
+	(*ReportStopRequest)(nil),         // 49: firebreak.router.v1.ReportStopRequest
+	(*ReportStopResponse)(nil),        // 50: firebreak.router.v1.ReportStopResponse
+	(*FleetRequest)(nil),              // 51: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),             // 52: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),                    // 53: firebreak.router.v1.Runway
+	(*Process)(nil),                   // 54: firebreak.router.v1.Process
+	(*Trouble)(nil),                   // 55: firebreak.router.v1.Trouble
+	(*Step)(nil),                      // 56: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),       // 57: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil),      // 58: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),                    // 59: firebreak.router.v1.Canary
+	(*Hold)(nil),                      // 60: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),        // 61: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),       // 62: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),           // 63: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),          // 64: firebreak.router.v1.DenyHoldResponse
+	(*ExchangeAcmeEdgesRequest)(nil),  // 65: firebreak.router.v1.ExchangeAcmeEdgesRequest
+	(*ExchangeAcmeEdgesResponse)(nil), // 66: firebreak.router.v1.ExchangeAcmeEdgesResponse
+	(*AcmeEdge)(nil),                  // 67: firebreak.router.v1.AcmeEdge
+	(*GetRoutesRequest)(nil),          // 68: firebreak.router.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),         // 69: firebreak.router.v1.GetRoutesResponse
+	(*RouteQuery)(nil),                // 70: firebreak.router.v1.RouteQuery
+	(*RouteTable)(nil),                // 71: firebreak.router.v1.RouteTable
+	(*Route)(nil),                     // 72: firebreak.router.v1.Route
+	(*RefusedClaim)(nil),              // 73: firebreak.router.v1.RefusedClaim
+	(*ListNamesakesRequest)(nil),      // 74: firebreak.router.v1.ListNamesakesRequest
+	(*ListNamesakesResponse)(nil),     // 75: firebreak.router.v1.ListNamesakesResponse
+	(*Namesake)(nil),                  // 76: firebreak.router.v1.Namesake
+	nil,                               // 77: firebreak.router.v1.RegionList.RemovalsEntry
+	nil,                               // 78: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                               // 79: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),               // 80: firebreak.cluster.v1.Coverage
+	(*v11.Pool)(nil),                  // 81: firebreak.pool.v1.Pool
+	(*v1.Value)(nil),                  // 82: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                    // 83: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),                  // 84: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),               // 85: firebreak.cluster.v1.Instance
+	(*v12.Machine)(nil),               // 86: firebreak.region.v1.Machine
+	(*v12.MachineGone)(nil),           // 87: firebreak.region.v1.MachineGone
+	(*v13.RouteDecisions)(nil),        // 88: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),                  // 89: firebreak.cluster.v1.Point
+	(*v12.StatusResponse)(nil),        // 90: firebreak.region.v1.StatusResponse
+	(*v13.StatusResponse)(nil),        // 91: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),            // 92: firebreak.cluster.v1.Certificate
+	(*v12.MachineCount)(nil),          // 93: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	5,   // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
 	3,   // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	78,  // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	79,  // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
-	80,  // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	80,  // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	81,  // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
+	82,  // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,   // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,   // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	81,  // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	83,  // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,   // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	78,  // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	80,  // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,   // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	14,  // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
-	11,  // 12: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
-	12,  // 13: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
-	13,  // 14: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	10,  // 15: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
-	69,  // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	19,  // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
+	17,  // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
+	18,  // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
+	10,  // 14: firebreak.router.v1.WatchRequest.check:type_name -> firebreak.router.v1.CheckState
+	14,  // 15: firebreak.router.v1.WatchRequest.trial_answer:type_name -> firebreak.router.v1.TrialAnswer
+	71,  // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
 	5,   // 17: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	82,  // 18: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	18,  // 19: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
-	19,  // 20: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	83,  // 21: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
-	16,  // 22: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
-	17,  // 23: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
-	15,  // 24: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
-	39,  // 25: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
-	5,   // 26: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	20,  // 27: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
-	84,  // 28: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	85,  // 29: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	28,  // 30: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	32,  // 31: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	34,  // 32: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	33,  // 33: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	29,  // 34: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	31,  // 35: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	30,  // 36: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	26,  // 37: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	27,  // 38: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	25,  // 39: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	23,  // 40: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
-	86,  // 41: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	68,  // 42: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	87,  // 43: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	21,  // 44: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
-	24,  // 45: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
-	39,  // 46: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	75,  // 47: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
-	78,  // 48: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	78,  // 49: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	76,  // 50: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	39,  // 51: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	78,  // 52: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	41,  // 53: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	40,  // 54: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
-	39,  // 55: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	14,  // 56: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	82,  // 57: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	44,  // 58: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	52,  // 59: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	53,  // 60: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	51,  // 61: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	53,  // 62: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
-	88,  // 63: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	89,  // 64: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	43,  // 65: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	14,  // 66: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	90,  // 67: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	77,  // 68: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	54,  // 69: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	53,  // 70: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	57,  // 71: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	58,  // 72: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	58,  // 73: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	58,  // 74: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	65,  // 75: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
-	68,  // 76: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	69,  // 77: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	70,  // 78: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	71,  // 79: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	70,  // 80: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	70,  // 81: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	74,  // 82: firebreak.router.v1.ListNamesakesResponse.namesakes:type_name -> firebreak.router.v1.Namesake
-	83,  // 83: firebreak.router.v1.Namesake.instance:type_name -> firebreak.cluster.v1.Instance
-	91,  // 84: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,   // 85: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,   // 86: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,   // 87: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	8,   // 88: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
-	35,  // 89: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	37,  // 90: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	42,  // 91: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	49,  // 92: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	45,  // 93: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	47,  // 94: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	55,  // 95: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	59,  // 96: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	61,  // 97: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	66,  // 98: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	63,  // 99: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
-	72,  // 100: firebreak.router.v1.RouterService.ListNamesakes:input_type -> firebreak.router.v1.ListNamesakesRequest
-	2,   // 101: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,   // 102: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	21,  // 103: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	21,  // 104: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
-	36,  // 105: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	38,  // 106: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	43,  // 107: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	50,  // 108: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	46,  // 109: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	48,  // 110: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	56,  // 111: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	60,  // 112: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	62,  // 113: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	67,  // 114: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	64,  // 115: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
-	73,  // 116: firebreak.router.v1.RouterService.ListNamesakes:output_type -> firebreak.router.v1.ListNamesakesResponse
-	101, // [101:117] is the sub-list for method output_type
-	85,  // [85:101] is the sub-list for method input_type
-	85,  // [85:85] is the sub-list for extension type_name
-	85,  // [85:85] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	10,  // 18: firebreak.router.v1.WatchHello.check:type_name -> firebreak.router.v1.CheckState
+	11,  // 19: firebreak.router.v1.CheckState.withheld:type_name -> firebreak.router.v1.WithheldRow
+	12,  // 20: firebreak.router.v1.Trial.rows:type_name -> firebreak.router.v1.RowVersion
+	12,  // 21: firebreak.router.v1.TrialAnswer.survived:type_name -> firebreak.router.v1.RowVersion
+	84,  // 22: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	23,  // 23: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	24,  // 24: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	85,  // 25: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	21,  // 26: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
+	22,  // 27: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
+	20,  // 28: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
+	41,  // 29: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
+	5,   // 30: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	25,  // 31: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
+	86,  // 32: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	87,  // 33: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	30,  // 34: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	34,  // 35: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	36,  // 36: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	35,  // 37: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	31,  // 38: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	33,  // 39: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	32,  // 40: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	29,  // 41: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	28,  // 42: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	88,  // 43: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	70,  // 44: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	13,  // 45: firebreak.router.v1.WatchResponse.trial:type_name -> firebreak.router.v1.Trial
+	15,  // 46: firebreak.router.v1.WatchResponse.release:type_name -> firebreak.router.v1.Release
+	16,  // 47: firebreak.router.v1.WatchResponse.other_routers:type_name -> firebreak.router.v1.OtherRouters
+	89,  // 48: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	26,  // 49: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
+	41,  // 50: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	77,  // 51: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
+	86,  // 52: firebreak.router.v1.MachineHeld.state:type_name -> firebreak.region.v1.Machine
+	80,  // 53: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	80,  // 54: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	89,  // 55: firebreak.router.v1.RegionStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	78,  // 56: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	41,  // 57: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	80,  // 58: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	43,  // 59: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	42,  // 60: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
+	41,  // 61: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	19,  // 62: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	84,  // 63: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	46,  // 64: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	54,  // 65: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	55,  // 66: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	53,  // 67: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	55,  // 68: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
+	90,  // 69: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	91,  // 70: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	45,  // 71: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	19,  // 72: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	92,  // 73: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	79,  // 74: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	56,  // 75: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	55,  // 76: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	59,  // 77: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	60,  // 78: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	60,  // 79: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	60,  // 80: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	67,  // 81: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
+	70,  // 82: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	71,  // 83: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	72,  // 84: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	73,  // 85: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	72,  // 86: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	72,  // 87: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	76,  // 88: firebreak.router.v1.ListNamesakesResponse.namesakes:type_name -> firebreak.router.v1.Namesake
+	85,  // 89: firebreak.router.v1.Namesake.instance:type_name -> firebreak.cluster.v1.Instance
+	93,  // 90: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,   // 91: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,   // 92: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,   // 93: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	37,  // 94: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	39,  // 95: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	44,  // 96: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	51,  // 97: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	47,  // 98: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	49,  // 99: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	57,  // 100: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	61,  // 101: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	63,  // 102: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	68,  // 103: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	65,  // 104: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
+	74,  // 105: firebreak.router.v1.RouterService.ListNamesakes:input_type -> firebreak.router.v1.ListNamesakesRequest
+	2,   // 106: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,   // 107: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	26,  // 108: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	38,  // 109: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	40,  // 110: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	45,  // 111: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	52,  // 112: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	48,  // 113: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	50,  // 114: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	58,  // 115: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	62,  // 116: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	64,  // 117: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	69,  // 118: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	66,  // 119: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
+	75,  // 120: firebreak.router.v1.RouterService.ListNamesakes:output_type -> firebreak.router.v1.ListNamesakesResponse
+	106, // [106:121] is the sub-list for method output_type
+	91,  // [91:106] is the sub-list for method input_type
+	91,  // [91:91] is the sub-list for extension type_name
+	91,  // [91:91] is the sub-list for extension extendee
+	0,   // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -6453,14 +6546,13 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_AddApp)(nil),
 		(*WatchRequest_RemoveApp)(nil),
 		(*WatchRequest_Report)(nil),
-		(*WatchRequest_Answer)(nil),
 		(*WatchRequest_Goodbye)(nil),
 		(*WatchRequest_Confirmation)(nil),
-		(*WatchRequest_Progress)(nil),
-		(*WatchRequest_HomeApp)(nil),
+		(*WatchRequest_Check)(nil),
+		(*WatchRequest_TrialAnswer)(nil),
 		(*WatchRequest_RouteTable)(nil),
 	}
-	file_firebreak_router_v1_router_proto_msgTypes[20].OneofWrappers = []any{
+	file_firebreak_router_v1_router_proto_msgTypes[25].OneofWrappers = []any{
 		(*WatchResponse_Machine)(nil),
 		(*WatchResponse_Gone)(nil),
 		(*WatchResponse_Reset_)(nil),
@@ -6470,13 +6562,14 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchResponse_Bookmark)(nil),
 		(*WatchResponse_List)(nil),
 		(*WatchResponse_Left)(nil),
-		(*WatchResponse_BatchEnd)(nil),
 		(*WatchResponse_Held)(nil),
 		(*WatchResponse_RegionList)(nil),
-		(*WatchResponse_Verdicts)(nil),
 		(*WatchResponse_RouteDecisions)(nil),
 		(*WatchResponse_RouteQuery)(nil),
 		(*WatchResponse_Bundle)(nil),
+		(*WatchResponse_Trial)(nil),
+		(*WatchResponse_Release)(nil),
+		(*WatchResponse_OtherRouters)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -6484,7 +6577,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   77,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

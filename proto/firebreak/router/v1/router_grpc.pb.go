@@ -26,7 +26,6 @@ const (
 	RouterService_Lookup_FullMethodName            = "/firebreak.router.v1.RouterService/Lookup"
 	RouterService_Query_FullMethodName             = "/firebreak.router.v1.RouterService/Query"
 	RouterService_Watch_FullMethodName             = "/firebreak.router.v1.RouterService/Watch"
-	RouterService_WatchHome_FullMethodName         = "/firebreak.router.v1.RouterService/WatchHome"
 	RouterService_ListAppHealth_FullMethodName     = "/firebreak.router.v1.RouterService/ListAppHealth"
 	RouterService_ListRegions_FullMethodName       = "/firebreak.router.v1.RouterService/ListRegions"
 	RouterService_Status_FullMethodName            = "/firebreak.router.v1.RouterService/Status"
@@ -58,13 +57,6 @@ type RouterServiceClient interface {
 	// gets finished pools from firebreak.pool.v1.PoolService, or once from Lookup.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
-	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
-	// proxy that takes the home's machines from a node there. Call it on a connection of its own, so that
-	// it never waits for other regions' machines.
-	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
-	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
-	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
-	WatchHome(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
 	// message for each app, the worst first.
 	ListAppHealth(ctx context.Context, in *ListAppHealthRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListAppHealthResponse], error)
@@ -82,10 +74,9 @@ type RouterServiceClient interface {
 	ReportStop(ctx context.Context, in *ReportStopRequest, opts ...grpc.CallOption) (*ReportStopResponse, error)
 	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
 	ListCanaries(ctx context.Context, in *ListCanariesRequest, opts ...grpc.CallOption) (*ListCanariesResponse, error)
-	// ReleaseHold sends a held row to all proxies of this router, and ends the wait of its app.
+	// ReleaseHold sends a held row to all proxies of this router. Those that withhold it try it again.
 	ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts ...grpc.CallOption) (*ReleaseHoldResponse, error)
-	// DenyHold keeps a held row from all proxies of this router until the row changes, and
-	// lets the other rows of its app go on.
+	// DenyHold keeps a held row from the foreign proxies of this router until the row changes.
 	DenyHold(ctx context.Context, in *DenyHoldRequest, opts ...grpc.CallOption) (*DenyHoldResponse, error)
 	// GetRoutes asks an edge that follows this router for its routes.
 	GetRoutes(ctx context.Context, in *GetRoutesRequest, opts ...grpc.CallOption) (*GetRoutesResponse, error)
@@ -147,22 +138,9 @@ func (c *routerServiceClient) Watch(ctx context.Context, opts ...grpc.CallOption
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RouterService_WatchClient = grpc.BidiStreamingClient[WatchRequest, WatchResponse]
 
-func (c *routerServiceClient) WatchHome(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RouterService_ServiceDesc.Streams[2], RouterService_WatchHome_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[WatchRequest, WatchResponse]{ClientStream: stream}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type RouterService_WatchHomeClient = grpc.BidiStreamingClient[WatchRequest, WatchResponse]
-
 func (c *routerServiceClient) ListAppHealth(ctx context.Context, in *ListAppHealthRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListAppHealthResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RouterService_ServiceDesc.Streams[3], RouterService_ListAppHealth_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RouterService_ServiceDesc.Streams[2], RouterService_ListAppHealth_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -306,13 +284,6 @@ type RouterServiceServer interface {
 	// gets finished pools from firebreak.pool.v1.PoolService, or once from Lookup.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
-	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
-	// proxy that takes the home's machines from a node there. Call it on a connection of its own, so that
-	// it never waits for other regions' machines.
-	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
-	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
-	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
-	WatchHome(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
 	// message for each app, the worst first.
 	ListAppHealth(*ListAppHealthRequest, grpc.ServerStreamingServer[ListAppHealthResponse]) error
@@ -330,10 +301,9 @@ type RouterServiceServer interface {
 	ReportStop(context.Context, *ReportStopRequest) (*ReportStopResponse, error)
 	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
 	ListCanaries(context.Context, *ListCanariesRequest) (*ListCanariesResponse, error)
-	// ReleaseHold sends a held row to all proxies of this router, and ends the wait of its app.
+	// ReleaseHold sends a held row to all proxies of this router. Those that withhold it try it again.
 	ReleaseHold(context.Context, *ReleaseHoldRequest) (*ReleaseHoldResponse, error)
-	// DenyHold keeps a held row from all proxies of this router until the row changes, and
-	// lets the other rows of its app go on.
+	// DenyHold keeps a held row from the foreign proxies of this router until the row changes.
 	DenyHold(context.Context, *DenyHoldRequest) (*DenyHoldResponse, error)
 	// GetRoutes asks an edge that follows this router for its routes.
 	GetRoutes(context.Context, *GetRoutesRequest) (*GetRoutesResponse, error)
@@ -361,9 +331,6 @@ func (UnimplementedRouterServiceServer) Query(*QueryRequest, grpc.ServerStreamin
 }
 func (UnimplementedRouterServiceServer) Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
-}
-func (UnimplementedRouterServiceServer) WatchHome(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
-	return status.Error(codes.Unimplemented, "method WatchHome not implemented")
 }
 func (UnimplementedRouterServiceServer) ListAppHealth(*ListAppHealthRequest, grpc.ServerStreamingServer[ListAppHealthResponse]) error {
 	return status.Error(codes.Unimplemented, "method ListAppHealth not implemented")
@@ -457,13 +424,6 @@ func _RouterService_Watch_Handler(srv interface{}, stream grpc.ServerStream) err
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RouterService_WatchServer = grpc.BidiStreamingServer[WatchRequest, WatchResponse]
-
-func _RouterService_WatchHome_Handler(srv interface{}, stream grpc.ServerStream) error {
-	return srv.(RouterServiceServer).WatchHome(&grpc.GenericServerStream[WatchRequest, WatchResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type RouterService_WatchHomeServer = grpc.BidiStreamingServer[WatchRequest, WatchResponse]
 
 func _RouterService_ListAppHealth_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ListAppHealthRequest)
@@ -739,12 +699,6 @@ var RouterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Watch",
 			Handler:       _RouterService_Watch_Handler,
-			ServerStreams: true,
-			ClientStreams: true,
-		},
-		{
-			StreamName:    "WatchHome",
-			Handler:       _RouterService_WatchHome_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

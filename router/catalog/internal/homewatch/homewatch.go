@@ -43,6 +43,7 @@ type Watcher struct {
 	AllApps     bool            // also watch each app that has a machine
 	Apps        func() []string // the apps to watch by name
 	AppsChanged <-chan struct{}
+	Relist      <-chan struct{}         // begin a new stream
 	Events      chan<- []core.NodeEvent // while it is full, events gather: see rowsAhead
 
 	// Answer answers a question of the node, one at a time.
@@ -166,6 +167,8 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 				state.setWanted(w.Apps())
 				appsChanged = nil
 				pause = time.After(appsEvery)
+			case <-w.Relist:
+				return errors.New("the catalog needs the lists again")
 			case <-pause:
 				appsChanged = w.AppsChanged
 			case msg := <-node:

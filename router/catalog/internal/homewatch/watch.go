@@ -10,6 +10,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 // Ids of the first interests. Those of apps follow.
@@ -55,16 +56,9 @@ func isReady(s *regionv1.WatchStatus) bool {
 	return s.GetCoverage().GetState() == clusterv1.CoverageState_COVERAGE_STATE_LIVE
 }
 
-// positionsOf returns the workers' positions in a status, or nil if it has none.
-func positionsOf(s *regionv1.WatchStatus) map[string]claim.Position {
-	if len(s.GetWorkerPositions()) == 0 {
-		return nil
-	}
-	out := map[string]claim.Position{}
-	for _, p := range s.GetWorkerPositions() {
-		out[p.GetNode()] = claim.PositionOf(p)
-	}
-	return out
+// statusEvent returns an event with what a status says.
+func statusEvent(kind core.NodeEventKind, s *regionv1.WatchStatus) core.NodeEvent {
+	return core.NodeEvent{Kind: kind, Ready: isReady(s), Positions: follow.PositionsOf(s.GetWorkerPositions()), Withholds: s.GetCoverage().GetWithheld() > 0}
 }
 
 // begin starts a stream. It also asks for the apps of the last one, to learn what became of them.
@@ -74,7 +68,7 @@ func (w *watch) begin(first *regionv1.WatchStatus, wanted []string) {
 		ready: ready, lastID: appNamesID, byID: map[uint64]*interest{}, unlisted: map[uint64]bool{},
 		running: map[string]bool{}, gateways: map[string]string{},
 	}
-	w.events = append(w.events, core.NodeEvent{Kind: core.NodeConnected, Ready: ready, Positions: positionsOf(first)})
+	w.events = append(w.events, statusEvent(core.NodeConnected, first))
 	w.request(&regionv1.WatchInterest{Id: workersID, What: &regionv1.WatchInterest_Table{Table: "fleet_workers"}})
 	if w.all {
 		w.request(&regionv1.WatchInterest{Id: appNamesID, What: &regionv1.WatchInterest_AppNames{AppNames: true}})
@@ -119,9 +113,6 @@ func (w *watch) updateInterest(app string) {
 	switch {
 	case it == nil && needed:
 		w.add(app)
-		if w.synced && w.running[app] {
-			w.events = append(w.events, core.NodeEvent{Kind: core.NodeFound, App: app})
-		}
 	case it != nil && !needed && (!w.all || w.ready && !w.unlisted[appNamesID]):
 		delete(w.apps, app)
 		delete(w.byID, it.id)
@@ -143,8 +134,8 @@ func (w *watch) step(msg *regionv1.WatchResponse) error {
 			w.ready = false
 			w.events = append(w.events, core.NodeEvent{Kind: core.NodeStale})
 		}
-		if positions := positionsOf(msg.GetStatus()); positions != nil && w.synced {
-			w.events = append(w.events, core.NodeEvent{Kind: core.NodePositions, Positions: positions})
+		if e := statusEvent(core.NodePositions, msg.GetStatus()); e.Positions != nil && w.synced {
+			w.events = append(w.events, e)
 		}
 	case msg.GetResync() != nil:
 		return errors.New(msg.GetResync().GetReason())
