@@ -1,18 +1,18 @@
 package core
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 )
 
 // Ready returns the apps that changed since the last call. The value is nil if nothing is
 // known of the app any more.
 func (c *Core) Ready() map[string]*App {
 	c.Home.update()
-	c.work = c.probes.work
-	c.probes.work = 0
+	c.work = c.Probes.work
+	c.Probes.work = 0
 	if len(c.dirty) == 0 {
 		return nil
 	}
@@ -27,11 +27,11 @@ func (c *Core) Ready() map[string]*App {
 		all.wasCovered = true
 		out[fleet.AllApps] = c.build(fleet.AllApps)
 	}
-	return c.narrow(out)
+	return c.Scope.filter(out)
 }
 
 // Work returns how many apps, parts of apps and claims the last call of Ready has read.
-// It includes the unconfirmed machines that Probe has reviewed since the call before.
+// It includes the unconfirmed machines that Probes has reviewed since the call before.
 func (c *Core) Work() int { return c.work }
 
 // everyAppWasCovered reports whether every announced app has had an answer of all regions.
@@ -65,7 +65,7 @@ func (c *Core) build(name string) *App {
 	}
 	c.work += 1 + len(a.parts)
 	if !current || claims != a.chosen.claims { // without a new claim, only their number shows that one has gone
-		c.choose(name, a, claims)
+		chooser{c, name, a, claims}.choose()
 	}
 	out.Endpoints, out.Unhealthy, out.Candidates = a.chosen.endpoints, a.chosen.unhealthy, a.chosen.candidates
 	out.Asleep = a.chosen.asleep
@@ -82,39 +82,6 @@ func (c *Core) build(name string) *App {
 	return out
 }
 
-// choose makes the endpoints of an app that has so many claims.
-func (c *Core) choose(name string, a *app, claims int) {
-	var r roster
-	if c.canUpdate(a) {
-		r = c.updateRoster(name, a, claims)
-	} else {
-		r = c.newRoster(name, a, claims)
-	}
-	before := a.chosen
-	a.chosen = choice{asleep: r.asleep, claims: claims, regionsVersion: c.regions.version, ledger: r.ledger}
-	if sameSlice(r.candidates, before.arranged()) {
-		a.chosen.endpoints = before.endpoints
-		a.chosen.unhealthy = before.unhealthy
-	} else {
-		a.chosen.endpoints, a.chosen.unhealthy = r.sockets.Offered(r.candidates)
-	}
-	if !sameSlice(r.candidates, a.chosen.endpoints) {
-		a.chosen.candidates = r.candidates
-	}
-	if r.ledger == nil { // a ledger needs the very HostNames that it has given out
-		a.chosen.asleep = keepIfSame(before.asleep, r.asleep)
-	}
-	a.chosen.idle = uint32(r.regions.current() - len(a.chosen.endpoints))
-	a.ranAtHome = len(endpoint.HomeOf(r.candidates)) > 0 || a.ranAtHome && !fellAsleepAtHome(before.asleep, r.asleep)
-	c.noteSpill(name, a, r)
-	for region, p := range a.parts { // in any order
-		p.claims = shrink(p.claims)
-		p.isChosen = true
-		p.wasSilent = c.isSilent(a, region)
-		p.ledger = r.ledger
-	}
-}
-
 func sameSlice(a, b []Endpoint) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 // shrink returns s without much spare capacity, because most apps change rarely.
@@ -123,4 +90,20 @@ func shrink[T any](s []T) []T {
 		return slices.Clone(s)
 	}
 	return s
+}
+
+// AfterRoutes completes a result of Ready with the apps that the next call of Routes.Table has hidden or shown.
+// So a proxy never gets a route without its app.
+func (c *Core) AfterRoutes(ready map[string]*App) map[string]*App {
+	if len(c.dirty) == 0 {
+		return ready
+	}
+	before := c.work
+	more := c.Ready()
+	c.work += before // the caller paces itself by the cost of all three calls
+	if ready == nil {
+		return more
+	}
+	maps.Copy(ready, more)
+	return ready
 }

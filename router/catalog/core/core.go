@@ -24,6 +24,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/trial"
 	"github.com/firebreak-dev/firebreak/router/follow"
@@ -63,6 +64,9 @@ type Core struct {
 	Place        endpoint.Place // of the proxy
 
 	Home   *Home
+	Routes *Routes
+	Scope  *Scope
+	Probes *Probes
 	Trials *trial.Trials // see TryRows
 
 	start, now time.Time            // of the first event and of the last
@@ -72,8 +76,8 @@ type Core struct {
 	restart    bool                 // see NeedsRestart
 
 	regions           regionSettings
-	spills            map[string]int // see setSpill
-	reportChanged     bool           // see TakeReportChanged
+	spills            spills
+	reportChanged     bool // see TakeReportChanged
 	apps              map[string]*app
 	otherStates       map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
 	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps
@@ -82,21 +86,16 @@ type Core struct {
 	work              int                                // see Work
 	lastTraits        traitCache
 	removals          map[string]int64 // see setRemovals
-	scope             scope            // unused without Narrow
-	routes            routes           // unused without KeepRoutes
-	probes            probes           // unused without ProbeMachines
 }
 
 type app struct {
 	parts             map[string]*part
-	announced         bool // the router sent AppSynced on this stream
-	everAnnounced     bool // the router sent AppSynced on any stream, and the home has answered; see also Home.show
-	wasCovered        bool // see App.WasCovered
-	ranAtHome         bool // it has had a started machine in the home, and has not gone to sleep there, so traffic abroad is a spill
-	spillFault        spillFault
-	spillsTo          map[string]int // see noteDestinations
-	announcedComplete bool           // Complete of the last AppSynced
-	regions           []string       // regions in the last AppSynced
+	announced         bool     // the router sent AppSynced on this stream
+	everAnnounced     bool     // the router sent AppSynced on any stream, and the home has answered; see also Home.show
+	wasCovered        bool     // see App.WasCovered
+	ranAtHome         bool     // it has had a started machine in the home, and has not gone to sleep there, so traffic abroad is a spill
+	announcedComplete bool     // Complete of the last AppSynced
+	regions           []string // regions in the last AppSynced
 	chosen            choice
 
 	// Only with a home.
@@ -148,11 +147,15 @@ type part struct {
 // New returns an empty Core. Endpoints in regions of locality come first.
 func New(locality string) *Core {
 	c := &Core{
-		Place: endpoint.Place{Locality: locality}, regions: newRegionSettings(), apps: map[string]*app{}, spills: map[string]int{},
+		Place: endpoint.Place{Locality: locality}, regions: newRegionSettings(), apps: map[string]*app{},
 		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
-		followers: map[string]*follower{}, removals: map[string]int64{}, routes: newRoutes(),
+		followers: map[string]*follower{}, removals: map[string]int64{},
 	}
 	c.Home = &Home{c: c, listed: map[string]listing{}, due: map[string]struct{}{}}
+	c.Routes = &Routes{c: c, table: &route.Table{}, claims: map[string]appClaims{}}
+	c.Scope = &Scope{c: c}
+	c.Probes = &Probes{c: c}
+	c.spills = spills{c: c, byApp: map[string]spill{}}
 	c.TryRows(trial.Config{})
 	return c
 }
@@ -230,8 +233,8 @@ func (c *Core) forget(name string, ended bool) {
 		}
 	}
 	delete(c.apps, name)
-	c.setSpill(name, 0)
-	c.routes.setClaims(name, appClaims{})
+	c.spills.end(name)
+	c.Routes.setClaims(name, appClaims{})
 	c.dirty[name] = struct{}{}
 	if staysHome {
 		c.apps[name] = &app{parts: a.parts, onlyHome: true, everAnnounced: a.everAnnounced, wasCovered: a.wasCovered, ranAtHome: a.ranAtHome}

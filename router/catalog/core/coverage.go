@@ -165,3 +165,8 @@ func (c *Core) unprovenSince(a *app) time.Time {
 	}
 	return since
 }
+
+func (c *Core) isAtHome(app string) bool {
+	a := c.apps[app]
+	return a != nil && a.parts[c.Place.Home] != nil && len(a.parts[c.Place.Home].claims) > 0
+}

@@ -32,7 +32,7 @@ func (c *Core) Append(b []byte, fleetName string, current time.Time) []byte {
 	b = append(slices.Grow(b, c.fileSize()), magic...)
 	b = varint.AppendString(b, fleetName)
 	b = binary.AppendVarint(b, current.UnixMilli())
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return !c.apps[name].worthSaving() || c.scope.hidden[name] })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return !c.apps[name].worthSaving() || c.Scope.hidden[name] })
 	b = binary.AppendUvarint(b, uint64(len(names)))
 	removals := maps.Clone(c.removals)
 	for _, name := range names {
@@ -143,7 +143,7 @@ func (c *Core) Load(data []byte, fleetName string, now time.Time) (current time.
 	c.regions = regions
 	c.removals = removals
 	c.Home.allDue = true
-	c.dropListWithoutLabels()
+	c.Routes.dropListWithoutLabels()
 	for name, a := range apps { // in any order
 		c.dirty[name] = struct{}{}
 		for region, p := range a.parts { // in any order

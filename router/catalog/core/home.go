@@ -173,7 +173,7 @@ func (h *Home) update() {
 		for _, name := range slices.Sorted(maps.Keys(h.due)) {
 			if name != fleet.AllApps {
 				h.show(name)
-				c.probes.markDue(name)
+				c.Probes.markDue(name)
 			}
 		}
 		h.due = map[string]struct{}{} // a cleared map would keep its size

@@ -57,13 +57,14 @@ func (p *part) noteEdit(key, before string) {
 }
 
 // canUpdate reports whether the edits of an app's ledger are all that has changed since its last choice.
-func (c *Core) canUpdate(a *app) bool {
+func (ch chooser) canUpdate() bool {
+	a := ch.a
 	l := a.chosen.ledger
-	if l == nil || l.room < 0 || l.parts != len(a.parts) || a.chosen.regionsVersion != c.regions.version {
+	if l == nil || l.room < 0 || l.parts != len(a.parts) || a.chosen.regionsVersion != ch.c.regions.version {
 		return false
 	}
 	for region, p := range a.parts { // in any order
-		if p.ledger != l || p.wasSilent != c.isSilent(a, region) {
+		if p.ledger != l || p.wasSilent != ch.c.isSilent(a, region) {
 			return false
 		}
 	}
@@ -71,12 +72,14 @@ func (c *Core) canUpdate(a *app) bool {
 }
 
 // updateRoster returns what newRoster would, if canUpdate is true.
-func (c *Core) updateRoster(name string, a *app, claims int) roster {
+func (ch chooser) updateRoster() roster {
+	c := ch.c
+	a := ch.a
 	l := a.chosen.ledger
-	c.work += len(l.edits) + claims/copiesPerWork
+	c.work += len(l.edits) + ch.claims/copiesPerWork
 	before, after := l.takeEdits(a.parts)
-	before = c.resolveMoves(before)
-	after = c.resolveMoves(after)
+	before = resolveMoves(before, c.Place.Home)
+	after = resolveMoves(after, c.Place.Home)
 	if l.sockets == nil {
 		l.sockets = endpoint.SocketsOf(a.chosen.arranged())
 	}
@@ -86,13 +89,13 @@ func (c *Core) updateRoster(name string, a *app, claims int) roster {
 	gained := l.regions.count(after, +1, c.KeepRoutes)
 	lost := l.regions.count(before, -1, c.KeepRoutes)
 	if gained || lost {
-		c.collectClaims(name, l.regions)
+		c.Routes.collectClaims(ch.name, l.regions)
 		renamed := l.regions.updateNames(c.Place.Home)
 		r.candidates = rename(r.candidates, renamed)
 		r.asleep = rename(r.asleep, renamed)
 	}
-	oldCandidates, oldAsleep := c.decode(name, a, before, l.regions, 0)
-	candidates, asleep := c.decode(name, a, after, l.regions, 0)
+	oldCandidates, oldAsleep := ch.decode(before, l.regions, 0)
+	candidates, asleep := ch.decode(after, l.regions, 0)
 	r.candidates = c.place().Rearrange(r.candidates, oldCandidates, candidates, l.sockets)
 	r.asleep = c.place().RearrangeAsleep(r.asleep, oldAsleep, asleep)
 	return r

@@ -61,8 +61,8 @@ func (c claim) row(region string) fleetclaim.Row {
 
 // resolveMoves returns the parts of an app, without the copies that have moved to or from the home, and
 // with a mark on those that run in two places. It modifies no part.
-func (c *Core) resolveMoves(parts map[string]*part) map[string]*part {
-	ids := c.idsAtHomeAndAbroad(parts)
+func resolveMoves(parts map[string]*part, home string) map[string]*part {
+	ids := idsAtHomeAndAbroad(parts, parts[home])
 	if len(ids) == 0 {
 		return parts
 	}
@@ -92,8 +92,7 @@ func (c *Core) resolveMoves(parts map[string]*part) map[string]*part {
 }
 
 // idsAtHomeAndAbroad returns the ids of the app's machines that the home shares with another region.
-func (c *Core) idsAtHomeAndAbroad(parts map[string]*part) (shared map[string]bool) {
-	home := parts[c.Place.Home]
+func idsAtHomeAndAbroad(parts map[string]*part, home *part) (shared map[string]bool) {
 	if home == nil || len(parts) == 1 {
 		return nil
 	}

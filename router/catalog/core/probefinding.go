@@ -28,7 +28,7 @@ type published struct {
 
 	outdated bool
 	nextAt   time.Duration // the earliest time of the next update
-	changed  bool          // see TakeFindingsChanged
+	changed  bool          // see TakeChanged
 }
 
 func (p *published) dueAt() time.Duration {
@@ -38,15 +38,14 @@ func (p *published) dueAt() time.Duration {
 	return probe.Never
 }
 
-func (c *Core) publishFindings() {
-	p := &c.probes
+func (p *Probes) publishFindings() {
 	p.published.outdated = p.prober.TakeNews() || p.published.outdated
 	if p.clock < p.published.dueAt() {
 		return
 	}
 	findings := p.prober.Findings()
 	isAbroad := func(f probe.Finding) int {
-		if f.Region == c.Place.Home {
+		if f.Region == p.c.Place.Home {
 			return 0
 		}
 		return 1
@@ -54,24 +53,24 @@ func (c *Core) publishFindings() {
 	slices.SortStableFunc(findings, func(a, b probe.Finding) int { return isAbroad(a) - isAbroad(b) })
 	pause := publishEvery + time.Duration(len(findings))*pausePerFinding
 	p.published = published{findings: findings, closed: p.prober.ClosedPaths(), nextAt: p.clock + pause, changed: true}
-	c.reportChanged = true
+	p.c.reportChanged = true
 }
 
-// TakeFindingsChanged reports whether the results of Findings and EncodeFindings have changed since the
+// TakeChanged reports whether the results of Findings and Encode have changed since the
 // last call.
-func (c *Core) TakeFindingsChanged() bool {
-	changed := c.probes.published.changed
-	c.probes.published.changed = false
+func (p *Probes) TakeChanged() bool {
+	changed := p.published.changed
+	p.published.changed = false
 	return changed
 }
 
 // Findings returns how many machines have the evidence of a probe against them, and how many paths are closed.
-func (c *Core) Findings() (machines, closedPaths int) {
-	return len(c.probes.published.findings), len(c.probes.published.closed)
+func (p *Probes) Findings() (machines, closedPaths int) {
+	return len(p.published.findings), len(p.published.closed)
 }
 
 // describe adds the findings to a report. One entry stands for all machines of an unreachable host.
-func (p *probes) describe(report *routerv1.EdgeReport) {
+func (p *Probes) describe(report *routerv1.EdgeReport) {
 	var last probe.Finding
 	for _, f := range p.published.findings {
 		if f.Finding == evidence.Unreachable {
@@ -111,15 +110,15 @@ type savedKey struct {
 	address netip.Addr
 }
 
-// EncodeFindings returns the content of the file of findings. It leaves out unreachable hosts of other
+// Encode returns the content of the file of findings. It leaves out unreachable hosts of other
 // regions: those come last anyway, and may be a whole fleet.
-func (c *Core) EncodeFindings() []byte {
+func (p *Probes) Encode() []byte {
 	saved := []savedFinding{}
-	for _, f := range c.probes.published.findings {
+	for _, f := range p.published.findings {
 		if f.Finding == evidence.Unreachable && f.Refused {
 			f.Finding = evidence.Refused // it lasts longer
 		}
-		if f.Finding != evidence.Unreachable || f.Region == c.Place.Home {
+		if f.Finding != evidence.Unreachable || f.Region == p.c.Place.Home {
 			saved = append(saved, savedFinding{f.App, f.Region, f.Worker, f.ID, f.Address, f.Finding.Name()})
 		}
 	}
@@ -127,16 +126,16 @@ func (c *Core) EncodeFindings() []byte {
 	return data
 }
 
-// LoadFindings takes the result of EncodeFindings. Call it between ProbeMachines and Load.
-func (c *Core) LoadFindings(data []byte) error {
+// Load takes the result of Encode. Call it between Start and Core.Load.
+func (p *Probes) Load(data []byte) error {
 	var saved []savedFinding
 	if err := json.Unmarshal(data, &saved); err != nil {
 		return fmt.Errorf("decode the findings: %w", err)
 	}
-	c.probes.saved = map[savedKey]evidence.Finding{}
+	p.saved = map[savedKey]evidence.Finding{}
 	for _, f := range saved {
-		c.probes.saved[savedKey{f.App, probe.Key{Region: f.Region, Worker: f.Worker, ID: f.ID}, f.Address}] = evidence.Named(f.Finding)
+		p.saved[savedKey{f.App, probe.Key{Region: f.Region, Worker: f.Worker, ID: f.ID}, f.Address}] = evidence.Named(f.Finding)
 	}
-	c.probes.published.outdated = len(saved) > 0 // a machine may be confirmed or gone before it is probed
+	p.published.outdated = len(saved) > 0 // a machine may be confirmed or gone before it is probed
 	return nil
 }

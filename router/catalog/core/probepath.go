@@ -13,17 +13,17 @@ import (
 
 // samplePaths returns a routed port for each region that has one. Apps and machines take turns, so that in
 // time every host is tried.
-func (c *Core) samplePaths() map[string]probe.Sample {
-	c.probes.samples++
+func (p *Probes) samplePaths() map[string]probe.Sample {
+	p.samples++
 	routed := map[string][]string{} // apps by region
-	for _, name := range c.appsWithRoutes() {
-		for region := range c.apps[name].parts { // in any order
+	for _, name := range p.appsWithRoutes() {
+		for region := range p.c.apps[name].parts { // in any order
 			routed[region] = append(routed[region], name)
 		}
 	}
 	samples := map[string]probe.Sample{}
 	for region, apps := range routed { // in any order
-		if sample, ok := c.samplePath(region, apps); ok && c.mayUse(region) {
+		if sample, ok := p.samplePath(region, apps); ok && p.c.mayUse(region) {
 			samples[region] = sample
 		}
 	}
@@ -31,23 +31,23 @@ func (c *Core) samplePaths() map[string]probe.Sample {
 }
 
 // appsWithRoutes returns the apps that may have a route, sorted.
-func (c *Core) appsWithRoutes() []string {
-	if c.KeepRoutes {
-		return slices.Sorted(maps.Keys(c.routes.claims))
+func (p *Probes) appsWithRoutes() []string {
+	if p.c.KeepRoutes {
+		return slices.Sorted(maps.Keys(p.c.Routes.claims))
 	}
-	return c.Apps()
+	return p.c.Apps()
 }
 
 // samplePath returns a sample from a region's apps. After a failure, it stays with the same host.
-func (c *Core) samplePath(region string, apps []string) (probe.Sample, bool) {
-	if last, failing := c.probes.prober.FailingSample(region); failing && slices.Contains(apps, last.App) {
-		if sample, ok := c.sampleOf(last.App, region, last.Worker, 0); ok {
+func (p *Probes) samplePath(region string, apps []string) (probe.Sample, bool) {
+	if last, failing := p.prober.FailingSample(region); failing && slices.Contains(apps, last.App) {
+		if sample, ok := p.sampleOf(last.App, region, last.Worker, 0); ok {
 			return sample, true
 		}
 	}
-	turn := c.probes.samples
+	turn := p.samples
 	for i := range apps {
-		if sample, ok := c.sampleOf(apps[(turn+i)%len(apps)], region, "", turn/len(apps)); ok {
+		if sample, ok := p.sampleOf(apps[(turn+i)%len(apps)], region, "", turn/len(apps)); ok {
 			return sample, true
 		}
 	}
@@ -55,17 +55,17 @@ func (c *Core) samplePath(region string, apps []string) (probe.Sample, bool) {
 }
 
 // sampleOf returns the first healthy machine with a route, from some index on. An empty worker means any.
-func (c *Core) sampleOf(name, region, worker string, from int) (probe.Sample, bool) {
-	p := c.apps[name].parts[region]
-	for i := range p.claims {
-		cl := p.claims[(from+i)%len(p.claims)]
+func (p *Probes) sampleOf(name, region, worker string, from int) (probe.Sample, bool) {
+	part := p.c.apps[name].parts[region]
+	for i := range part.claims {
+		cl := part.claims[(from+i)%len(part.claims)]
 		if (version{Data: cl.data}).Standing() != follow.Serving || !cl.hasRoute() || worker != "" && string(cl.name().Worker) != worker {
 			continue
 		}
-		e := c.socketsOf(region, cl)
+		e := p.socketsOf(region, cl)
 		port, routed := routedPort(cl, &e)
 		if socket := netip.AddrPortFrom(firstAddress(&e), port); routed && socket.IsValid() {
-			return probe.Sample{App: name, Worker: e.Worker, Socket: socket, Confirmed: p.unheardAt == 0}, true
+			return probe.Sample{App: name, Worker: e.Worker, Socket: socket, Confirmed: part.unheardAt == 0}, true
 		}
 	}
 	return probe.Sample{}, false

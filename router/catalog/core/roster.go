@@ -16,10 +16,53 @@ type roster struct {
 	ledger     *ledger           // nil for a small app
 }
 
+// chooser makes the endpoints of one app from its claims.
+type chooser struct {
+	c      *Core
+	name   string
+	a      *app
+	claims int // how many the app has
+}
+
+// choose replaces the app's choice.
+func (ch chooser) choose() {
+	a := ch.a
+	var r roster
+	if ch.canUpdate() {
+		r = ch.updateRoster()
+	} else {
+		r = ch.newRoster()
+	}
+	before := a.chosen
+	a.chosen = choice{asleep: r.asleep, claims: ch.claims, regionsVersion: ch.c.regions.version, ledger: r.ledger}
+	if sameSlice(r.candidates, before.arranged()) {
+		a.chosen.endpoints = before.endpoints
+		a.chosen.unhealthy = before.unhealthy
+	} else {
+		a.chosen.endpoints, a.chosen.unhealthy = r.sockets.Offered(r.candidates)
+	}
+	if !sameSlice(r.candidates, a.chosen.endpoints) {
+		a.chosen.candidates = r.candidates
+	}
+	if r.ledger == nil { // a ledger needs the very HostNames that it has given out
+		a.chosen.asleep = keepIfSame(before.asleep, r.asleep)
+	}
+	a.chosen.idle = uint32(r.regions.current() - len(a.chosen.endpoints))
+	a.ranAtHome = len(endpoint.HomeOf(r.candidates)) > 0 || a.ranAtHome && !fellAsleepAtHome(before.asleep, r.asleep)
+	ch.c.spills.note(ch.name, a, r)
+	for region, p := range a.parts { // in any order
+		p.claims = shrink(p.claims)
+		p.isChosen = true
+		p.wasSilent = ch.c.isSilent(a, region)
+		p.ledger = r.ledger
+	}
+}
+
 // newRoster decodes all claims of an app, and collects its routes.
-func (c *Core) newRoster(name string, a *app, claims int) roster {
-	c.work += claims
-	parts := c.resolveMoves(a.parts)
+func (ch chooser) newRoster() roster {
+	c := ch.c
+	c.work += ch.claims
+	parts := resolveMoves(ch.a.parts, c.Place.Home)
 	regions := make(censuses, 0, len(parts))
 	for _, region := range slices.Sorted(maps.Keys(parts)) {
 		if c.mayUse(region) {
@@ -28,23 +71,24 @@ func (c *Core) newRoster(name string, a *app, claims int) roster {
 	}
 	regions.count(parts, +1, c.KeepRoutes)
 	regions.updateNames(c.Place.Home)
-	c.collectClaims(name, regions)
-	candidates, asleep := c.decode(name, a, parts, regions, claims)
+	c.Routes.collectClaims(ch.name, regions)
+	candidates, asleep := ch.decode(parts, regions, ch.claims)
 	c.place().ArrangeAsleep(asleep)
 	return roster{
 		candidates: shrink(c.place().Arrange(candidates)), asleep: shrink(asleep), regions: regions,
-		ledger: newLedger(regions, len(parts), claims),
+		ledger: newLedger(regions, len(parts), ch.claims),
 	}
 }
 
 // decode returns the machines in a result of resolveMoves, with the host names that regions has. It reserves
 // memory for some claims.
-func (c *Core) decode(name string, a *app, parts map[string]*part, regions censuses, claims int) (candidates, asleep []Endpoint) {
+func (ch chooser) decode(parts map[string]*part, regions censuses, claims int) (candidates, asleep []Endpoint) {
+	c := ch.c
 	candidates = slices.Grow(candidates, claims)
 	addresses := make([]string, 0, claims)
 	for _, r := range regions {
 		p := parts[r.region]
-		common := Endpoint{App: name, Region: r.region, Locality: c.regions.locality(r.region), Suspect: c.regions.isDrained(r.region), Silent: c.isSilent(a, r.region)}
+		common := Endpoint{App: ch.name, Region: r.region, Locality: c.regions.locality(r.region), Suspect: c.regions.isDrained(r.region), Silent: c.isSilent(ch.a, r.region)}
 		firstCandidate := len(candidates)
 		firstAsleep := len(asleep)
 		var sleepers int
@@ -52,7 +96,7 @@ func (c *Core) decode(name string, a *app, parts map[string]*part, regions censu
 		if sleepers > 0 {
 			asleep, _ = p.endpoints(slices.Grow(asleep, sleepers), flagAsleep, common, &addresses)
 		}
-		c.demote(name, p, candidates[firstCandidate:])
+		c.Probes.demote(ch.name, p, candidates[firstCandidate:])
 		p.nameHosts(r.names, candidates[firstCandidate:], asleep[firstAsleep:])
 	}
 	return candidates, asleep

@@ -8,19 +8,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
-// routes is the table of routes, and what it follows from.
-type routes struct {
+// Routes is a Core's table of routes, and what it follows from. The table is empty without KeepRoutes.
+type Routes struct {
+	c         *Core
 	table     *route.Table
 	claims    map[string]appClaims // only of apps that have some
 	decisions []route.Decision
-	leftHome  map[string]bool // the apps with a route that the home has stopped claiming within a day
-	started   bool            // every region has had the time to answer this process
-	loaded    bool            // LoadRoutes has read a history
+	started   bool // every region has had the time to answer this process
+	loaded    bool // Load has read a history
 
 	outdated       bool      // claims, decisions or started have changed since the table was decided
 	regionsVersion uint32    // of the Core, at that time
 	expiresAt      time.Time // see route.NextExpiry
-	encoded        []byte    // result of EncodeRoutes; nil until it is needed
+	encoded        []byte    // result of Encode; nil until it is needed
 }
 
 type appClaims struct {
@@ -28,33 +28,28 @@ type appClaims struct {
 	runsAtHome bool
 }
 
-func newRoutes() routes {
-	return routes{table: &route.Table{}, claims: map[string]appClaims{}}
-}
-
-// Routes returns the routes that follow from the last result of Ready. It returns the same table until
+// Table returns the routes that follow from the last result of Ready. It returns the same table until
 // a route or a refusal changes.
-func (c *Core) Routes(now time.Time) *route.Table {
-	r := &c.routes
-	if !c.KeepRoutes {
+func (r *Routes) Table(now time.Time) *route.Table {
+	if !r.c.KeepRoutes {
 		return r.table
 	}
-	if !r.started && c.hasStarted() {
+	if !r.started && r.hasStarted() {
 		r.started = true
 		r.outdated = true
 	}
-	if all := c.apps[fleet.AllApps]; !r.started && (all == nil || !all.everAnnounced) {
+	if all := r.c.apps[fleet.AllApps]; !r.started && (all == nil || !all.everAnnounced) {
 		return r.table // so the order in which the home's apps arrive decides nothing
 	}
 	expired := r.started && !r.expiresAt.IsZero() && !now.Before(r.expiresAt)
-	if r.outdated || expired || r.regionsVersion != c.regions.version {
-		c.decideRoutes(now)
+	if r.outdated || expired || r.regionsVersion != r.c.regions.version {
+		r.decide(now)
 	}
 	return r.table
 }
 
-func (c *Core) decideRoutes(now time.Time) {
-	r := &c.routes
+func (r *Routes) decide(now time.Time) {
+	c := r.c
 	r.dropWithheld(c.Place.Home, c.Trials.WithheldSince())
 	claims := make([]route.Claim, 0, len(r.claims))
 	for _, a := range r.claims { // in any order
@@ -68,8 +63,8 @@ func (c *Core) decideRoutes(now time.Time) {
 		MayUse:     c.mayUse,
 	})
 	c.work += workOfRoute * max(len(claims), len(r.table.All()))
-	c.findCrowdedOut()
-	c.noteLeftHome()
+	c.Scope.findCrowdedOut()
+	c.spills.noteRoutes(r.table)
 	r.outdated = false
 	r.regionsVersion = c.regions.version
 	r.expiresAt = route.NextExpiry(r.table)
@@ -78,7 +73,7 @@ func (c *Core) decideRoutes(now time.Time) {
 
 // dropWithheld removes the routes that came with rows which the proxy withholds. If they stayed as vacant
 // ones, it would answer 503 for a day, or keep what has killed it.
-func (r *routes) dropWithheld(home string, since map[string]time.Time) {
+func (r *Routes) dropWithheld(home string, since map[string]time.Time) {
 	if len(since) == 0 {
 		return
 	}
@@ -97,7 +92,8 @@ const workOfRoute = 8
 
 // hasStarted reports whether every region has had the time to send its claims. Until then, no route
 // expires.
-func (c *Core) hasStarted() bool {
+func (r *Routes) hasStarted() bool {
+	c := r.c
 	all := c.apps[fleet.AllApps]
 	if all == nil || !all.announced {
 		return c.Home.Settled()
@@ -117,22 +113,22 @@ func (c *Core) hasStarted() bool {
 }
 
 // SetDecisions replaces what operators have decided about routes.
-func (c *Core) SetDecisions(decisions []route.Decision) {
-	c.routes.decisions = decisions
-	c.routes.outdated = true
+func (r *Routes) SetDecisions(decisions []route.Decision) {
+	r.decisions = decisions
+	r.outdated = true
 }
 
 // collectClaims reads the routes that an app's machines claim.
-func (c *Core) collectClaims(name string, regions censuses) {
-	if !c.KeepRoutes || fleet.App(name).Check() != nil {
+func (r *Routes) collectClaims(name string, regions censuses) {
+	if !r.c.KeepRoutes || fleet.App(name).Check() != nil {
 		return
 	}
 	var found appClaims
-	for _, r := range regions {
-		found.claims = append(found.claims, r.routeClaims(name)...)
+	for _, region := range regions {
+		found.claims = append(found.claims, region.routeClaims(name)...)
 	}
-	found.runsAtHome = len(found.claims) > 0 && regions.of(c.Place.Home).current > 0
-	c.routes.setClaims(name, found)
+	found.runsAtHome = len(found.claims) > 0 && regions.of(r.c.Place.Home).current > 0
+	r.setClaims(name, found)
 }
 
 func (c claim) isCurrent() bool {
@@ -140,7 +136,7 @@ func (c claim) isCurrent() bool {
 	return flags&(flagRoutable|flagFailing|flagIdle) != 0
 }
 
-func (r *routes) setClaims(app string, next appClaims) {
+func (r *Routes) setClaims(app string, next appClaims) {
 	if old := r.claims[app]; old.runsAtHome == next.runsAtHome && slices.Equal(old.claims, next.claims) {
 		return
 	}

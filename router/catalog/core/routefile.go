@@ -19,60 +19,59 @@ type routeFile struct {
 	Routes    []route.Route    `json:"routes"`
 	Decisions []route.Decision `json:"decisions"`
 
-	HomeApps map[string]time.Time `json:"home_apps"` // as in scope; nil unless the Core is narrowed
+	HomeApps map[string]time.Time `json:"home_apps"` // as in Scope; nil unless the Core is narrowed
 }
 
-// EncodeRoutes returns the last result of Routes, and the decisions, as a file. It returns nil without
+// Encode returns the last result of Table, and the decisions, as a file. It returns nil without
 // KeepRoutes. The result must not be modified.
-func (c *Core) EncodeRoutes(fleetName string) []byte {
-	r := &c.routes
-	if c.KeepRoutes && r.encoded == nil {
+func (r *Routes) Encode(fleetName string) []byte {
+	if r.c.KeepRoutes && r.encoded == nil {
 		// Only a time beyond the year 9999 can fail, and then nothing is saved.
-		r.encoded, _ = json.Marshal(routeFile{Fleet: fleetName, Home: c.Place.Home, Routes: r.table.All(), Decisions: r.decisions, HomeApps: c.savedHomeApps()})
+		r.encoded, _ = json.Marshal(routeFile{Fleet: fleetName, Home: r.c.Place.Home, Routes: r.table.All(), Decisions: r.decisions, HomeApps: r.c.Scope.savedHomeApps()})
 	}
 	return r.encoded
 }
 
-// LoadRoutes reads the result of EncodeRoutes. Call it before Load. On an error, which is an ErrFile,
+// Load reads the result of Encode. Call it before Core.Load. On an error, which is an ErrFile,
 // it changes nothing.
-func (c *Core) LoadRoutes(data []byte, fleetName string) error {
+func (r *Routes) Load(data []byte, fleetName string) error {
 	var f routeFile
 	if err := json.Unmarshal(data, &f); err != nil {
 		return fmt.Errorf("%w: %w", ErrFile, err)
 	}
-	if f.Fleet != fleetName || f.Home != c.Place.Home {
+	if f.Fleet != fleetName || f.Home != r.c.Place.Home {
 		return fmt.Errorf("%w: it belongs to an edge of fleet %q with the home %q", ErrFile, f.Fleet, f.Home)
 	}
 	seen := map[route.Pattern]bool{}
-	for _, r := range f.Routes {
-		if seen[r.Pattern] || !isValid(r) {
-			return fmt.Errorf("%w: route %.80q is invalid or repeated", ErrFile, r.Pattern)
+	for _, one := range f.Routes {
+		if seen[one.Pattern] || !isValid(one) {
+			return fmt.Errorf("%w: route %.80q is invalid or repeated", ErrFile, one.Pattern)
 		}
-		seen[r.Pattern] = true
+		seen[one.Pattern] = true
 	}
 	maps.DeleteFunc(f.HomeApps, func(app string, _ time.Time) bool { return fleet.App(app).Check() != nil })
-	c.scope.homeApps = f.HomeApps
-	c.routes.table = route.NewTable(f.Home, f.Routes, nil)
-	c.routes.loaded = true
-	c.SetDecisions(f.Decisions)
+	r.c.Scope.homeApps = f.HomeApps
+	r.table = route.NewTable(f.Home, f.Routes, nil)
+	r.loaded = true
+	r.SetDecisions(f.Decisions)
 	return nil
 }
 
 // dropListWithoutLabels forgets the loaded list of apps if the last-good file has no labels.
 // Proxies then wait for a router or node, instead of finding every route missing or vacant.
-func (c *Core) dropListWithoutLabels() {
-	isClaimed := func(r route.Route) bool { return !r.Vacant() }
-	if !c.KeepRoutes || c.routes.loaded && !slices.ContainsFunc(c.routes.table.All(), isClaimed) {
+func (r *Routes) dropListWithoutLabels() {
+	isClaimed := func(one route.Route) bool { return !one.Vacant() }
+	if !r.c.KeepRoutes || r.loaded && !slices.ContainsFunc(r.table.All(), isClaimed) {
 		return
 	}
-	for _, a := range c.apps { // in any order
+	for _, a := range r.c.apps { // in any order
 		for _, p := range a.parts { // in any order
 			if slices.ContainsFunc(p.claims, claim.hasLabels) {
 				return
 			}
 		}
 	}
-	delete(c.apps, fleet.AllApps)
+	delete(r.c.apps, fleet.AllApps)
 }
 
 func (c claim) hasLabels() bool { return c.labels() != "" }

@@ -7,16 +7,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
-// Decisions returns the argument of the last SetDecisions, or the decisions that LoadRoutes has read.
-func (c *Core) Decisions() []route.Decision { return c.routes.decisions }
+// Decisions returns the argument of the last SetDecisions, or the decisions that Load has read.
+func (r *Routes) Decisions() []route.Decision { return r.decisions }
 
-// RoutesStarted reports whether every region had had the time to answer at the last call of Routes.
-func (c *Core) RoutesStarted() bool { return c.routes.started }
+// Started reports whether every region had had the time to answer at the last call of Table.
+func (r *Routes) Started() bool { return r.started }
 
 // Unrouted counts the apps that offer HTTP although none of their machines has a route, and returns
 // the first by name.
-func (c *Core) Unrouted(limit int) (first []string, count uint32) {
-	for name, a := range c.apps { // in any order
+func (r *Routes) Unrouted(limit int) (first []string, count uint32) {
+	for name, a := range r.c.apps { // in any order
 		if !endpoint.HTTP.Matches(a.chosen.endpoints) || a.hasRoute() {
 			continue
 		}

@@ -14,8 +14,9 @@ const (
 	maxDeparted = 10_000         // apps that are served for that reason; the latest stay
 )
 
-// scope decides which apps a narrowed Core shows. A router may send others: see watch.RoutedUnlisted.
-type scope struct {
+// Scope decides which apps a narrowed Core shows. A router may send others: see watch.RoutedUnlisted.
+type Scope struct {
+	c       *Core
 	asked   func(app string) bool // nil unless Narrow was called
 	filters bool                  // false until the first stream, so that the whole last-good file can be looked up
 
@@ -26,11 +27,10 @@ type scope struct {
 	crowdedOut map[string]bool // see findCrowdedOut
 }
 
-// Narrow limits Ready and Append to the apps that the Core Serves, and those for which asked returns
-// true. It needs KeepRoutes. Call it after LoadRoutes, and before Load. It reports whether the loaded
+// Narrow limits Ready and Append to the apps that the Scope Serves, and those for which asked returns
+// true. It needs KeepRoutes. Call it after Routes.Load, and before Core.Load. It reports whether the loaded
 // routes come from a Core that was narrowed too.
-func (c *Core) Narrow(asked func(app string) bool) (wasNarrowed bool) {
-	s := &c.scope
+func (s *Scope) Narrow(asked func(app string) bool) (wasNarrowed bool) {
 	s.asked = asked
 	s.hidden = map[string]bool{}
 	s.served = map[string]bool{}
@@ -42,27 +42,26 @@ func (c *Core) Narrow(asked func(app string) bool) (wasNarrowed bool) {
 }
 
 // isNarrowed reports whether Narrow was called.
-func (c *Core) isNarrowed() bool { return c.scope.asked != nil }
+func (s *Scope) isNarrowed() bool { return s.asked != nil }
 
 // Serves reports whether an app claims a route, or ran at home in the last day, as of the last Ready.
-func (c *Core) Serves(app string) bool {
-	_, atHome := c.scope.homeApps[app]
-	return atHome || len(c.routes.claims[app].claims) > 0
+func (s *Scope) Serves(app string) bool {
+	_, atHome := s.homeApps[app]
+	return atHome || len(s.c.Routes.claims[app].claims) > 0
 }
 
 // HomeApps returns the apps that ran at home in the last day, sorted.
-func (c *Core) HomeApps() []string { return slices.Sorted(maps.Keys(c.savedHomeApps())) }
+func (s *Scope) HomeApps() []string { return slices.Sorted(maps.Keys(s.savedHomeApps())) }
 
-func (c *Core) savedHomeApps() map[string]time.Time {
-	if !c.isNarrowed() {
+func (s *Scope) savedHomeApps() map[string]time.Time {
+	if !s.isNarrowed() {
 		return nil
 	}
-	return c.scope.homeApps
+	return s.homeApps
 }
 
 // TakeServed returns the served apps that have changed since the last call, sorted.
-func (c *Core) TakeServed() []string {
-	s := &c.scope
+func (s *Scope) TakeServed() []string {
 	if len(s.served) == 0 {
 		return nil
 	}
@@ -72,37 +71,31 @@ func (c *Core) TakeServed() []string {
 }
 
 // Reconsider must be called when the function of Narrow may have changed its answer about an app.
-func (c *Core) Reconsider(app string) {
-	if c.isNarrowed() && c.apps[app] != nil && c.scope.hidden[app] != c.hides(app) {
-		c.dirty[app] = struct{}{}
+func (s *Scope) Reconsider(app string) {
+	if s.isNarrowed() && s.c.apps[app] != nil && s.hidden[app] != s.hides(app) {
+		s.c.dirty[app] = struct{}{}
 	}
 }
 
-func (c *Core) hides(app string) bool {
-	return c.scope.filters && app != fleet.AllApps && (!c.Serves(app) || c.isCrowdedOut(app)) && !c.scope.asked(app)
+func (s *Scope) hides(app string) bool {
+	return s.filters && app != fleet.AllApps && (!s.Serves(app) || s.isCrowdedOut(app)) && !s.asked(app)
 }
 
-func (c *Core) isAtHome(app string) bool {
-	a := c.apps[app]
-	return a != nil && a.parts[c.Place.Home] != nil && len(a.parts[c.Place.Home].claims) > 0
-}
-
-// narrow takes the hidden apps out of a result of Ready. It returns nil if nothing is left.
-func (c *Core) narrow(ready map[string]*App) map[string]*App {
-	if !c.isNarrowed() {
+// filter takes the hidden apps out of a result of Ready. It returns nil if nothing is left.
+func (s *Scope) filter(ready map[string]*App) map[string]*App {
+	if !s.isNarrowed() {
 		return ready
 	}
-	s := &c.scope
 	for name, app := range ready { // in any order
-		if left, known := s.homeApps[name]; c.isAtHome(name) && (!known || !left.IsZero()) && fleet.App(name).Check() == nil {
+		if left, known := s.homeApps[name]; s.c.isAtHome(name) && (!known || !left.IsZero()) && fleet.App(name).Check() == nil {
 			s.homeApps[name] = time.Time{}
-			c.routes.encoded = nil
+			s.c.Routes.encoded = nil
 		}
-		if delete(s.served, name); c.Serves(name) {
+		if delete(s.served, name); s.Serves(name) {
 			s.served[name] = true
 		}
 		wasHidden := s.hidden[name]
-		if delete(s.hidden, name); app != nil && c.hides(name) {
+		if delete(s.hidden, name); app != nil && s.hides(name) {
 			s.hidden[name] = true
 			ready[name] = nil
 		}
@@ -117,16 +110,16 @@ func (c *Core) narrow(ready map[string]*App) map[string]*App {
 }
 
 // ExpireHomeApps notes which apps have left the home, and forgets them a day later. Call it regularly.
-func (c *Core) ExpireHomeApps(now time.Time) {
-	apps := c.savedHomeApps()
+func (s *Scope) ExpireHomeApps(now time.Time) {
+	apps := s.savedHomeApps()
 	var departed []string
 	for name, left := range apps { // in any order
-		if c.isAtHome(name) {
+		if s.c.isAtHome(name) {
 			continue
 		}
 		if left.IsZero() || left.After(now) { // the clock may have been set back
 			apps[name] = now
-			c.routes.encoded = nil
+			s.c.Routes.encoded = nil
 		}
 		departed = append(departed, name)
 	}
@@ -136,8 +129,8 @@ func (c *Core) ExpireHomeApps(now time.Time) {
 	for i, name := range departed {
 		if i >= maxDeparted || now.Sub(apps[name]) >= homeMemory {
 			delete(apps, name)
-			c.routes.encoded = nil
-			c.Reconsider(name)
+			s.c.Routes.encoded = nil
+			s.Reconsider(name)
 		}
 	}
 }

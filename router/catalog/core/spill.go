@@ -5,57 +5,22 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// noteSpill stores how much of an app's traffic leaves the home, where it goes, and why. It must be called
-// after each choice.
-func (c *Core) noteSpill(name string, a *app, r roster) {
-	home := r.regions.of(c.Place.Home)
-	percent := 0
-	if a.ranAtHome {
-		percent = worstSpill(a.chosen.endpoints, r, home)
-	}
-	c.noteDestinations(name, a, a.chosen.endpoints, percent)
-	c.setSpill(name, percent)
-	var fault spillFault
-	if percent > 0 {
-		fault = spillFault{withdrawn: home.current == 0, failing: anyFails(endpoint.HomeOf(r.candidates))}
-	}
-	c.reportChanged = c.reportChanged || fault != a.spillFault
-	a.spillFault = fault
+// spills records the apps of the home that send traffic to other regions.
+type spills struct {
+	c        *Core
+	byApp    map[string]spill
+	leftHome map[string]bool // the apps with a route that the home has stopped claiming within a day
 }
 
-// setSpill stores which percentage of an app's traffic leaves the home.
-func (c *Core) setSpill(name string, percent int) {
-	if c.spills[name] == percent {
-		return
-	}
-	c.reportChanged = true
-	if percent == 0 {
-		delete(c.spills, name)
-	} else {
-		c.spills[name] = percent
-	}
-}
-
-// minShareChange is by how many points a region's share of a spill must change to be reported. Otherwise each
-// machine that starts abroad would cause a report.
-const minShareChange = 5
-
-// noteDestinations stores the percentage of an app's traffic that each other region gets. It must be called
-// before setSpill.
-func (c *Core) noteDestinations(name string, a *app, offered []Endpoint, percent int) {
-	if percent == 0 {
-		a.spillsTo = nil
-		return
-	}
-	to := endpoint.Destinations(offered, percent)
-	isNear := func(x, y int) bool { return max(x-y, y-x) < minShareChange }
-	if percent != c.spills[name] || !maps.EqualFunc(to, a.spillsTo, isNear) {
-		a.spillsTo = to
-		c.reportChanged = true
-	}
+// spill says how much of an app's traffic leaves the home, where it goes, and why.
+type spill struct {
+	percent int
+	to      map[string]int // the percentage of the app's traffic that each other region gets
+	fault   spillFault
 }
 
 // spillFault tells a spill that follows from a fault from one that follows from a drain or a deploy.
@@ -64,25 +29,60 @@ type spillFault struct {
 	failing   bool // a machine in the home fails its checks or the probes
 }
 
-// noteLeftHome must be called after each decision of the routes.
-func (c *Core) noteLeftHome() {
+// minShareChange is by how many points a region's share of a spill must change to be reported. Otherwise each
+// machine that starts abroad would cause a report.
+const minShareChange = 5
+
+// note must be called after each choice of an app's endpoints.
+func (s *spills) note(name string, a *app, r roster) {
+	home := r.regions.of(s.c.Place.Home)
+	percent := 0
+	if a.ranAtHome {
+		percent = worstSpill(a.chosen.endpoints, r, home)
+	}
+	if percent == 0 {
+		s.end(name)
+		return
+	}
+	before := s.byApp[name]
+	next := spill{
+		percent: percent, to: endpoint.Destinations(a.chosen.endpoints, percent),
+		fault: spillFault{withdrawn: home.current == 0, failing: anyFails(endpoint.HomeOf(r.candidates))},
+	}
+	isNear := func(x, y int) bool { return max(x-y, y-x) < minShareChange }
+	if next.percent != before.percent || next.fault != before.fault || !maps.EqualFunc(next.to, before.to, isNear) {
+		s.byApp[name] = next
+		s.c.reportChanged = true
+	}
+}
+
+// end notes that no traffic of an app leaves the home.
+func (s *spills) end(name string) {
+	if _, spilled := s.byApp[name]; spilled {
+		delete(s.byApp, name)
+		s.c.reportChanged = true
+	}
+}
+
+// noteRoutes must be called after each decision of the routes.
+func (s *spills) noteRoutes(table *route.Table) {
 	left := map[string]bool{}
-	for _, r := range c.routes.table.All() {
+	for _, r := range table.All() {
 		if !r.LeftHome.IsZero() {
 			left[r.App] = true
 		}
 	}
-	for name := range c.spills { // in any order
-		c.reportChanged = c.reportChanged || left[name] != c.routes.leftHome[name]
+	for name := range s.byApp { // in any order
+		s.c.reportChanged = s.c.reportChanged || left[name] != s.leftHome[name]
 	}
-	c.routes.leftHome = left
+	s.leftHome = left
 }
 
 // faultOf returns the fault to report for an app that spills. A withdrawal counts only for the day in which
 // a route remembers it. After that the app has moved, and without a route it may be a job.
-func (c *Core) faultOf(name string) spillFault {
-	fault := c.apps[name].spillFault
-	fault.withdrawn = fault.withdrawn && c.routes.leftHome[name]
+func (s *spills) faultOf(name string) spillFault {
+	fault := s.byApp[name].fault
+	fault.withdrawn = fault.withdrawn && s.leftHome[name]
 	return fault
 }
 
@@ -96,46 +96,28 @@ func anyFails(atHome []Endpoint) bool {
 	return false
 }
 
-// Spilling returns how many apps of the home send traffic to other regions, as of the last Ready.
-func (c *Core) Spilling() int { return len(c.spills) }
-
-// TakeReportChanged reports whether the result of Describe has changed since the last call.
-func (c *Core) TakeReportChanged() bool {
-	changed := c.reportChanged
-	c.reportChanged = false
-	return changed
-}
-
-// Describe adds the proxy's place, its spills, the source of its home's machines and the findings of its probes to a report.
-func (c *Core) Describe(report *routerv1.EdgeReport) {
-	report.Place = c.place().Proto()
-	report.HomeFallback = c.Home.fallback
-	c.probes.describe(report)
-	c.regions.describe(report)
-	apps := c.spillsByUrgency()
-	for _, app := range apps[:min(len(apps), endpoint.MaxSpills)] {
-		report.Spills = append(report.Spills, c.describeSpill(app))
+// describe adds the spills to a report.
+func (s *spills) describe(report *routerv1.EdgeReport) {
+	apps := s.byUrgency()
+	for _, name := range apps[:min(len(apps), endpoint.MaxSpills)] {
+		one := s.byApp[name]
+		fault := s.faultOf(name)
+		out := &routerv1.Spill{
+			App: name, Percent: uint32(one.percent), Withdrawn: fault.withdrawn, Failing: fault.failing,
+			Moved: one.fault.withdrawn && !fault.withdrawn,
+		}
+		for _, region := range slices.Sorted(maps.Keys(one.to)) {
+			out.To = append(out.To, &routerv1.SpillShare{Region: region, Percent: uint32(one.to[region])})
+		}
+		report.Spills = append(report.Spills, out)
 	}
 }
 
-func (c *Core) describeSpill(name string) *routerv1.Spill {
-	a := c.apps[name]
-	fault := c.faultOf(name)
-	out := &routerv1.Spill{
-		App: name, Percent: uint32(c.spills[name]), Withdrawn: fault.withdrawn, Failing: fault.failing,
-		Moved: a.spillFault.withdrawn && !fault.withdrawn,
-	}
-	for _, region := range slices.Sorted(maps.Keys(a.spillsTo)) {
-		out.To = append(out.To, &routerv1.SpillShare{Region: region, Percent: uint32(a.spillsTo[region])})
-	}
-	return out
-}
-
-// spillsByUrgency returns the apps that spill, those with a fault first: ended jobs must not fill the report.
-func (c *Core) spillsByUrgency() []string {
+// byUrgency returns the apps that spill, those with a fault first: ended jobs must not fill the report.
+func (s *spills) byUrgency() []string {
 	var faulty, others []string
-	for _, name := range slices.Sorted(maps.Keys(c.spills)) {
-		if c.faultOf(name) == (spillFault{}) {
+	for _, name := range slices.Sorted(maps.Keys(s.byApp)) {
+		if s.faultOf(name) == (spillFault{}) {
 			others = append(others, name)
 		} else {
 			faulty = append(faulty, name)

@@ -200,7 +200,7 @@ func (s served) Uses(topic trial.Topic) bool {
 	if topic.Region == c.Place.Home {
 		return true
 	}
-	if a == nil || !c.mayUse(topic.Region) || c.scope.hidden[topic.App] {
+	if a == nil || !c.mayUse(topic.Region) || c.Scope.hidden[topic.App] {
 		return false
 	}
 	pool := a.chosen.endpoints

@@ -11,7 +11,7 @@ import (
 
 // Connected must be called when a stream to a router begins.
 func (c *Core) Connected() {
-	c.scope.filters = true
+	c.Scope.filters = true
 	clear(c.otherStates)
 	clear(c.uncoveredSince)
 	c.setListOutdated(time.Time{})
@@ -34,7 +34,7 @@ func (c *Core) Lost(now time.Time) {
 		for _, p := range a.parts { // in any order
 			p.lose(now)
 		}
-		c.probes.markDue(name)
+		c.Probes.markDue(name)
 	}
 	c.Home.loseRouter()
 }
