@@ -1,10 +1,13 @@
 package routertest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/content"
 )
 
 // Hello returns the hello of the last client, or nil.
@@ -14,26 +17,55 @@ func (r *Router) Hello() *routerv1.WatchHello {
 	return r.hello
 }
 
-// Ask ends a batch after the messages of earlier calls. The function that it returns waits for the
-// answer, and returns its failure. The router must have one client.
+// State returns what the last client has said about its check, or nil.
+func (r *Router) State() *routerv1.CheckState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.check
+}
+
+// Ask pings the client after the messages of earlier calls. The function that it returns waits for the
+// answer, and returns the failure of the client's last check. The router must have one client, with a check.
 func (r *Router) Ask() (answer func() string) {
-	var batch uint64
-	r.change(func(s *state) { s.batch++; batch = s.batch })
-	return func() (failure string) {
+	answered := r.Try("", "")
+	return func() string {
 		r.t.Helper()
-		Eventually(r.t, batch, func() uint64 {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			failure = r.answer.GetFailure()
-			return r.answer.GetBatch()
-		})
-		return failure
+		answered()
+		return r.State().GetFailure()
 	}
 }
 
-// BatchEnd returns the message that ends a batch.
-func BatchEnd(batch uint64) *routerv1.WatchResponse {
-	return &routerv1.WatchResponse{Event: &routerv1.WatchResponse_BatchEnd{BatchEnd: &routerv1.BatchEnd{Batch: batch}}}
+// Try asks the client about the present machines of an app in a region. The function that it returns waits
+// for the next answer about them. The router must have one client, with a check.
+func (r *Router) Try(app, region string) (answer func() *routerv1.TrialAnswer) {
+	var seen int
+	r.change(func(s *state) {
+		seen = len(r.answers)
+		s.trials = append(slices.Clip(s.trials), Trial(app, region, machinesIn(s.apps[app], region)...))
+	})
+	return func() (answer *routerv1.TrialAnswer) {
+		r.t.Helper()
+		Eventually(r.t, true, func() bool {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			for _, answer = range r.answers[seen:] {
+				if answer.GetApp() == app && answer.GetRegion() == region {
+					return true
+				}
+			}
+			return false
+		})
+		return answer
+	}
+}
+
+// Trial returns the message that asks about machines.
+func Trial(app, region string, machines ...*regionv1.Machine) *routerv1.WatchResponse {
+	trial := &routerv1.Trial{}
+	for _, m := range machines {
+		trial.Rows = append(trial.Rows, &routerv1.RowVersion{Worker: m.GetWorker(), Id: m.GetId(), Digest: uint32(content.DigestOf(m))})
+	}
+	return &routerv1.WatchResponse{App: app, Region: region, Event: &routerv1.WatchResponse_Trial{Trial: trial}}
 }
 
 // StartScripted runs a router that says nothing by itself. The test takes each stream with
@@ -59,20 +91,10 @@ func (r *Router) Accept() *Stream {
 	return Receive(r.t, r.scripted)
 }
 
-// AcceptHome waits for the next WatchHome.
-func (r *Router) AcceptHome() *Stream {
-	r.t.Helper()
-	return Receive(r.t, r.scriptedHome)
-}
-
 // handOver gives a stream to the test, and returns at its end.
-func (r *Router) handOver(s *Stream, atHome bool) {
-	to := r.scripted
-	if atHome {
-		to = r.scriptedHome
-	}
+func (r *Router) handOver(s *Stream) {
 	select {
-	case to <- s:
+	case r.scripted <- s:
 	case <-s.stream.Context().Done():
 	}
 	select {
@@ -91,11 +113,11 @@ func (s *Stream) Send(messages ...*routerv1.WatchResponse) {
 	}
 }
 
-// Next returns the client's next answer, or nil if the stream ends first.
+// Next returns the client's next answer, state or route table, or nil if the stream ends first.
 func (s *Stream) Next() *routerv1.WatchRequest {
 	s.t.Helper()
 	for {
-		if req := Receive(s.t, s.requests); req == nil || req.GetAnswer() != nil || req.GetRouteTable() != nil {
+		if req := Receive(s.t, s.requests); req == nil || req.GetTrialAnswer() != nil || req.GetCheck() != nil || req.GetRouteTable() != nil {
 			return req
 		}
 	}

@@ -79,12 +79,11 @@ type Router struct {
 	routerv1.UnimplementedRouterServiceServer
 
 	// Set by Start, then constant.
-	Addr         string
-	Client       *identity.Source // a certificate with the role client
-	Stop         func()
-	t            testing.TB
-	scripted     chan *Stream // nil unless the test plays the router
-	scriptedHome chan *Stream // likewise for WatchHome
+	Addr     string
+	Client   *identity.Source // a certificate with the role client
+	Stop     func()
+	t        testing.TB
+	scripted chan *Stream // nil unless the test plays the router
 
 	goodbyes atomic.Int32
 
@@ -93,15 +92,16 @@ type Router struct {
 	changed chan struct{} // closed at the next change of fleet
 	report  *routerv1.EdgeReport
 	hello   *routerv1.WatchHello
-	answer  *routerv1.BatchAnswer
+	check   *routerv1.CheckState
+	answers []*routerv1.TrialAnswer
 }
 
 // state is what the router says. Its maps are replaced, never modified.
 type state struct {
 	apps   map[string]*[]Machine
-	silent string // a region that is not covered; empty for none
-	muted  string // an app of which nothing is said; empty for none
-	batch  uint64 // the last one that Ask has ended
+	silent string                    // a region that is not covered; empty for none
+	muted  string                    // an app of which nothing is said; empty for none
+	trials []*routerv1.WatchResponse // all questions so far
 }
 
 // Start runs a router until the test ends or Stop is called.
@@ -121,7 +121,6 @@ func start(t testing.TB, scripted chan *Stream) *Router {
 		t.Fatal(err)
 	}
 	r := &Router{Addr: lis.Addr().String(), Client: issue(t, ca, identity.Client), t: t, scripted: scripted, fleet: state{apps: map[string]*[]Machine{}}, changed: make(chan struct{})}
-	r.scriptedHome = make(chan *Stream)
 	srv := rpc.NewServer(rpc.ServerConfig{Identity: issue(t, ca, identity.Router)})
 	routerv1.RegisterRouterServiceServer(srv.Server, r)
 	r.Stop = Run(t, func(ctx context.Context) error {
@@ -150,6 +149,9 @@ func issue(t testing.TB, ca *identity.Authority, role identity.Role) *identity.S
 // Catalog runs a catalog that follows the router until the test ends or stop is called.
 func (r *Router) Catalog(cfg catalog.Config) (_ *catalog.Client, stop func()) {
 	r.t.Helper()
+	if cfg.OnHang == nil {
+		cfg.OnHang = func() {} // the default would end the test's process
+	}
 	cfg.Routers, cfg.TLS = []string{r.Addr}, r.Client.Client(identity.HasRole("test", identity.Router))
 	c, err := catalog.New(cfg)
 	if err != nil {

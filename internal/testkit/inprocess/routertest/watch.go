@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -13,12 +15,10 @@ import (
 // watch is the stream of one client.
 type watch struct {
 	stream routerv1.RouterService_WatchServer
-	home   string // of the client; empty for none
-	atHome bool   // it is a WatchHome
 	all    bool
 	named  map[string]bool
 	told   map[string]told // by app
-	batch  uint64          // the last one that was ended
+	asked  int             // how many of state.trials were sent
 }
 
 // told is the state of an app that a client has.
@@ -29,23 +29,12 @@ type told struct {
 
 // Watch implements the service.
 func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
-	return r.serve(stream, false)
-}
-
-// WatchHome implements the service. The router passes every change of the home at once.
-func (r *Router) WatchHome(stream routerv1.RouterService_WatchHomeServer) error {
-	return r.serve(stream, true)
-}
-
-func (r *Router) serve(stream routerv1.RouterService_WatchServer, atHome bool) error {
 	requests := make(chan *routerv1.WatchRequest)
 	go func() {
 		defer close(requests)
 		for req, err := stream.Recv(); err == nil; req, err = stream.Recv() {
 			if req.GetGoodbye() != nil {
-				if !atHome {
-					r.goodbyes.Add(1)
-				}
+				r.goodbyes.Add(1)
 				return
 			}
 			select {
@@ -55,20 +44,15 @@ func (r *Router) serve(stream routerv1.RouterService_WatchServer, atHome bool) e
 		}
 	}()
 	hello := (<-requests).GetHello()
-	if !atHome {
-		r.change(func(*state) { r.hello = hello })
-	}
+	r.change(func(*state) {
+		r.hello = hello
+		r.check = hello.GetCheck()
+	})
 	if r.scripted != nil {
-		r.handOver(&Stream{Hello: hello, t: r.t, stream: stream, requests: requests, closed: make(chan struct{})}, atHome)
+		r.handOver(&Stream{Hello: hello, t: r.t, stream: stream, requests: requests, closed: make(chan struct{})})
 		return nil
 	}
-	w := &watch{
-		stream: stream, home: hello.GetHome(), atHome: atHome, all: hello.GetAllApps(),
-		named: map[string]bool{}, told: map[string]told{},
-	}
-	if w.all {
-		w.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
-	}
+	w := &watch{stream: stream, all: hello.GetAllApps(), named: map[string]bool{}, told: map[string]told{}}
 	w.greet()
 	for {
 		r.mu.Lock()
@@ -84,8 +68,11 @@ func (r *Router) serve(stream routerv1.RouterService_WatchServer, atHome bool) e
 			if req.GetReport() != nil {
 				r.change(func(*state) { r.report = req.GetReport() })
 			}
-			if req.GetAnswer().GetBatch() != 0 {
-				r.change(func(*state) { r.answer = req.GetAnswer() })
+			if req.GetCheck() != nil {
+				r.change(func(*state) { r.check = req.GetCheck() })
+			}
+			if req.GetTrialAnswer() != nil {
+				r.change(func(*state) { r.answers = append(r.answers, req.GetTrialAnswer()) })
 			}
 			w.take(req)
 		}
@@ -94,10 +81,6 @@ func (r *Router) serve(stream routerv1.RouterService_WatchServer, atHome bool) e
 
 // greet sends the messages that concern no app.
 func (w *watch) greet() {
-	if w.atHome {
-		w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Verdicts{Verdicts: &routerv1.Verdicts{}}})
-		return
-	}
 	list := &routerv1.RegionList{Regions: []*routerv1.RegionInfo{{Region: "iad", Locality: "near"}, {Region: "ams", Locality: "far"}}}
 	w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
 	w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{Current: true}}})
@@ -111,7 +94,7 @@ func (w *watch) take(req *routerv1.WatchRequest) {
 	delete(w.told, req.GetRemoveApp())
 }
 
-// tell sends every watched app that has changed, and the end of a new batch.
+// tell sends every watched app that has changed, and the new questions.
 func (w *watch) tell(s state) {
 	apps := slices.Collect(maps.Keys(w.named))
 	if w.all {
@@ -124,25 +107,17 @@ func (w *watch) tell(s state) {
 			w.tellApp(app, now)
 		}
 	}
-	asks := w.atHome || w.home == "" // a client with a home is asked on WatchHome
-	if asks && w.batch != s.batch {
-		w.batch = s.batch
-		w.send("", "", BatchEnd(s.batch))
+	for _, trial := range s.trials[w.asked:] {
+		w.send(trial.GetApp(), trial.GetRegion(), proto.CloneOf(trial))
 	}
+	w.asked = len(s.trials)
 }
 
 func (w *watch) tellApp(app string, now told) {
-	synced := &routerv1.AppSynced{Complete: now.silent == "" || w.atHome && now.silent != w.home}
+	synced := &routerv1.AppSynced{Complete: now.silent == ""}
 	for _, region := range regions {
 		if app == fleet.AllApps {
 			break
-		}
-		if w.atHome && region != w.home {
-			continue
-		}
-		if !w.atHome && region == w.home {
-			synced.Coverage = append(synced.Coverage, &clusterv1.Coverage{Region: region, State: clusterv1.CoverageState_COVERAGE_STATE_PRUNED})
-			continue
 		}
 		coverage := &clusterv1.Coverage{Region: region, State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}
 		if region == now.silent {
