@@ -7,12 +7,14 @@
 package edgewait
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -23,7 +25,7 @@ type Goal int
 // The goals.
 const (
 	Ready  Goal = iota + 1 // the node lists the machines as able to take traffic; no edge is asked
-	Served                 // they are ready, and each edge sends them traffic
+	Served                 // they are ready, each edge sends them traffic, and the second of their trial is over
 	Gone                   // no edge sends them traffic, even as backups
 )
 
@@ -65,7 +67,8 @@ type waiter struct {
 	node     regionpb.RegionServiceClient
 	roster   *roster
 	deadline time.Time
-	suffix   string // of the ids of the node's own machines
+	readyAt  time.Time // of the first look at which the node listed all machines as ready
+	suffix   string    // of the ids of the node's own machines
 
 	machines map[string]*regionpb.Machine // by name, as last seen
 	seen     map[string]bool              // the edges that have answered
@@ -85,6 +88,9 @@ func Wait(ctx context.Context, node regionpb.RegionServiceClient, req Request) (
 	}
 	for {
 		r, err := w.look(ctx)
+		if r.Reached && req.Goal == Served { // if no edge here checks its proxy, a foreign one is still trying the machines
+			err = backoff.Wait(ctx, time.Until(w.readyAt.Add(patience.Survival+lookEvery)))
+		}
 		if err != nil || r.Reached || !time.Now().Before(w.deadline) {
 			return r, err
 		}
@@ -102,6 +108,7 @@ func (w *waiter) look(ctx context.Context) (Result, error) {
 		return r, err
 	}
 	if len(r.Pending) == 0 && w.Goal != Ready {
+		w.readyAt = cmp.Or(w.readyAt, time.Now())
 		if err := w.lookAtEdges(ctx, &r); err != nil {
 			return r, fmt.Errorf("ask the edges: %w", err)
 		}

@@ -131,7 +131,13 @@ func TestTheRouterHardlyDelaysAWait(t *testing.T) {
 				router.rounds = c.rounds
 				router.recent = c.recent
 				begun := time.Now()
-				r, err := edgewait.Wait(t.Context(), &router, edgewait.Request{Goal: edgewait.Served, Names: []string{"up"}, Timeout: time.Minute})
+				deploy := router
+				r, err := edgewait.Wait(t.Context(), &deploy, edgewait.Request{Goal: edgewait.Served, Names: []string{"up"}, Timeout: time.Minute})
+				if took := time.Since(begun); err != nil || !r.Reached || took != 1200*time.Millisecond {
+					t.Errorf("%s router, %d looks, recent %t: served is %+v, %v after %v; want the second of the trial and one look", name, len(c.rounds), c.recent, r, err, took)
+				}
+				begun = time.Now()
+				r, err = edgewait.Wait(t.Context(), &router, edgewait.Request{Goal: edgewait.Gone, Names: []string{"up"}, Timeout: time.Minute})
 				if took := time.Since(begun); err != nil || !r.Reached || r.NoRouter != (router.listErr != nil) || took > c.within {
 					t.Errorf("%s router, %d looks, recent %t: %+v, %v after %v", name, len(c.rounds), c.recent, r, err, took)
 				}
