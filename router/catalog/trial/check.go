@@ -33,7 +33,7 @@ type checker struct {
 	took    time.Duration
 	failure string
 	worked  bool // the last one has passed
-	dead    bool // the proxy has died or hung, and none has passed since
+	dead    bool // the proxy has died or hung, and has passed none since
 }
 
 // delayed is an entry that waits for a later check.
@@ -144,6 +144,7 @@ func (t *Trials) Begin(now time.Time) (apps []string, due bool) {
 		return nil, false
 	}
 	c.running = true
+	c.nextAt = now
 	c.ranFor = 0
 	c.seenAt = now
 	return slices.Sorted(maps.Keys(names)), true
@@ -157,17 +158,19 @@ type Result struct {
 	Failure  string   // empty if it has passed
 	Died     bool     // with Failure: the proxy has crashed, although the catalog's process has not
 	Untested []string // apps that the proxy does not load
-	Refused  []Topic  // the proxy works only because it keeps back a row of these
+	Refused  []Topic  // the proxy works only because it keeps back a row of these; the empty region stands for all
 }
 
 // Finish takes the result of the running check.
 func (t *Trials) Finish(r Result, now time.Time) {
 	t.now = now
 	c := &t.check
-	c.nextAt = now.Add(checkEvery)
+	if !c.nextAt.IsZero() { // otherwise SetChecking has asked for another check meanwhile
+		c.nextAt = now.Add(checkEvery)
+	}
 	if r.Failure != "" {
 		t.fail(r.Died)
-	} else if c.dead {
+	} else if c.dead && c.hasProxy {
 		c.dead = false
 		t.journal.outdated = true
 	}
@@ -191,7 +194,7 @@ func (t *Trials) Finish(r Result, now time.Time) {
 func (t *Trials) judge(e *entry, r Result) {
 	topic := e.row.Topic
 	switch {
-	case r.Failure != "" || slices.Contains(r.Refused, topic):
+	case r.Failure != "" || slices.Contains(r.Refused, topic) || slices.Contains(r.Refused, Topic{App: topic.App}):
 		e.passed = false
 	case slices.Contains(r.Untested, topic.App) || !t.cfg.Catalog.Uses(topic):
 		t.untested[topic] = true

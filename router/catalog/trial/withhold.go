@@ -56,8 +56,10 @@ func (t *Trials) fail(died bool) {
 	c := &t.check
 	c.nextAt = t.now.Add(patience.Survival)
 	switch {
-	case died || c.dead:
+	case died:
+		c.dead = false // it has started again, and may have died of later rows
 		t.die()
+	case c.dead:
 	case c.worked:
 		suspects := t.suspects()
 		var failures uint8 = maxDoublings

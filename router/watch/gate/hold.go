@@ -21,6 +21,7 @@ type Hold struct {
 	Since   time.Duration
 	Denied  bool // by an operator, or by the control file
 	AtHome  bool // the proxies of its home have got it
+	Waits   bool // it has not gone abroad
 }
 
 // denial is an operator's order to keep a row's content in its region.
@@ -75,6 +76,7 @@ func (g *Gate) Holds() []Hold {
 			if !isWithheld {
 				h = Hold{Region: g.region, App: a.name, Key: k, Proxies: slices.Clone(testers), Since: r.since, AtHome: a.tester == ""}
 			}
+			h.Waits = true
 			h.Denied = !g.mayPass(a, k)
 			if isWithheld || h.Denied || g.now-r.since >= patience.Hold {
 				holds[name{a.name, k}] = h
@@ -134,7 +136,7 @@ func (g *Gate) Release(k follow.Key) []Hold {
 // Deny keeps the rows that holdsOf finds in their region until they change, and returns their holds. It
 // leaves out those that have passed already.
 func (g *Gate) Deny(k follow.Key) []Hold {
-	holds := slices.DeleteFunc(g.holdsOf(k), func(h Hold) bool { return g.apps[h.App].row(h.Key) == nil })
+	holds := slices.DeleteFunc(g.holdsOf(k), func(h Hold) bool { return !h.Waits })
 	for _, h := range holds {
 		a := g.apps[h.App]
 		a.denied[h.Key] = denial{a.rows[h.Key].newest.Digest}
