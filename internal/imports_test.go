@@ -27,7 +27,7 @@ func TestTiersNeverImportEachOther(t *testing.T) {
 }
 
 func TestLibrariesLinkNeitherCanariesNorAlarms(t *testing.T) {
-	for _, server := range []string{"router/watch/canary", "internal/fleet/alarm"} {
+	for _, server := range []string{"router/watch/gate", "internal/fleet/alarm"} {
 		find(t, server) // a package that moves must not escape the rule
 		for _, library := range libraries {
 			if slices.Contains(find(t, library).Deps, module+"/"+server) {

@@ -56,6 +56,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		},
 		lookups: counters("firebreak_router_lookups_total", "Lookups, by whether the answer was complete.", "complete"),
 		saves:   counters("firebreak_router_last_good_saves_total", "Writes of the last-good files (state saved for restarts), by result.", "result"),
-		falls:   counter("firebreak_router_canary_falls_total", "Times that a proxy tried changes first (as the canary) and then failed its check, answered late, or disconnected."),
+		falls:   counter("firebreak_router_canary_falls_total", "Times that a proxy with rows on trial (a canary) failed its check, hung, or disconnected."),
 	}
 }

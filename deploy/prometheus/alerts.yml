@@ -401,7 +401,7 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: held}
         annotations:
-          summary: "Changes to an app are held back, because its canary proxies crashed, hung or failed their check."
+          summary: "Changes to an app stay in their region, or a proxy withholds them, because proxies crashed, hung or failed their check."
           description: >-
             Proxies without the changes keep the app's previous machines. 'firebreak status' names the app and the
             proxies. Restart those proxies, and fix, withdraw or deny the machine that broke them.

@@ -40,7 +40,7 @@ type entry struct {
 	missing bool   // its source does not list it, and the guard holds it
 	kept    bool   // its source lists it with an error, so it stays as it was
 	doubt   *doubt // nil unless it is unconfirmed
-	overdue bool   // it has been unconfirmed for evidence.TrustFor
+	overdue bool   // it has been unconfirmed for patience.SilentSource
 
 	rival string // while it fails: the id of a healthy machine of another app on one of its sockets
 

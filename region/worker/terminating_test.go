@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
@@ -47,7 +47,7 @@ func TestATerminatingPodOutlastsABriefFailureOfItsSource(t *testing.T) {
 		cluster := (&source{name: "pods"}).set(terminatingPod())
 		s.start(cluster.shared())
 		cluster.fail(errors.New("no answer"))
-		time.Sleep(evidence.TrustFor - 2*time.Second)
+		time.Sleep(patience.SilentSource - 2*time.Second)
 		s.hasLastResort(true)
 		time.Sleep(5 * time.Second)
 		s.has("")

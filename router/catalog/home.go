@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -16,6 +17,7 @@ import (
 
 // homeLink connects a catalog to a node of its home. It is zero without a home.
 type homeLink struct {
+	region  string
 	watcher *homewatch.Watcher
 	events  chan []core.NodeEvent // of size 1: further events gather in the watcher
 	relist  chan struct{}         // of size 1: the regions have changed, so the home may have its first gateway
@@ -50,6 +52,7 @@ func (c *Client) Settled() bool { return c.home.settled.Load() }
 // openHome prepares the watch of the home. nodes must accept only the nodes of the home.
 func (c *Client) openHome(nodes *tls.Config) {
 	cfg := c.cfg
+	c.home.region = cfg.Home
 	c.home.events = make(chan []core.NodeEvent, 1)
 	c.home.relist = make(chan struct{}, 1)
 	c.home.restart = make(chan struct{}, 1)
@@ -65,38 +68,38 @@ func (c *Client) openHome(nodes *tls.Config) {
 
 // limitOpening limits the time in which a router must accept a stream. With a home, the next router
 // must have its turn before the catalog is settled.
-func (c *Client) limitOpening(ctx context.Context) (context.Context, context.CancelFunc) {
-	if c.cfg.Home == "" {
+func (c Config) limitOpening(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.Home == "" {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, pingTimeout)
+	return context.WithTimeout(ctx, patience.RouterPong)
 }
 
 // followGateways regularly asks a router for the gateways of the home, until ctx ends.
-func (c *Client) followGateways(ctx context.Context, router routerv1.RouterServiceClient) {
+func (h *homeLink) followGateways(ctx context.Context, router routerv1.RouterServiceClient) {
 	for soon := 250 * time.Millisecond; ; soon = min(2*soon, listEvery) {
 		call, cancel := context.WithTimeout(ctx, listTime)
 		resp, _ := router.ListRegions(call, &routerv1.ListRegionsRequest{}) // a failure is like an empty list
 		cancel()
 		pause := listEvery
-		if !c.learnHome(resp.GetRegions()) {
+		if !h.learnGateways(resp.GetRegions()) {
 			pause = soon
 		}
 		select {
 		case <-time.After(pause - rand.N(pause/2)): // proxies that connected together do not ask together
-		case <-c.home.relist:
+		case <-h.relist:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// learnHome takes the addresses of the home's gateways from a router's list of regions, and reports
+// learnGateways takes the addresses of the home's gateways from a router's list of regions, and reports
 // whether it has any.
-func (c *Client) learnHome(list []*routerv1.RegionInfo) bool {
+func (h *homeLink) learnGateways(list []*routerv1.RegionInfo) bool {
 	for _, r := range list {
-		if r.GetRegion() == c.cfg.Home {
-			c.home.watcher.Book.FromRouter(r.GetGateways())
+		if r.GetRegion() == h.region {
+			h.watcher.Book.FromRouter(r.GetGateways())
 			return len(r.GetGateways()) > 0
 		}
 	}
@@ -112,12 +115,12 @@ func (d *driver) ticks() <-chan time.Time {
 }
 
 // stepNode processes events of the home, and those that wait behind them. It reports whether one has a machine that fails.
-func (c *Client) stepNode(events []core.NodeEvent) (fails bool) {
-	if len(c.home.events) > 0 {
-		events = append(events, <-c.home.events...)
+func (d *driver) stepNode(events []core.NodeEvent) (fails bool) {
+	if more := d.catalog.home.events; len(more) > 0 {
+		events = append(events, <-more...)
 	}
 	for _, e := range events {
-		c.core.Home.StepNode(e, time.Now())
+		d.core.Home.StepNode(e, time.Now())
 		fails = fails || e.Kind == core.NodeChange && slices.ContainsFunc(e.Rows, isFailing)
 	}
 	return fails

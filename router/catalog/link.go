@@ -17,14 +17,13 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 const (
-	pingAfter     = 10 * time.Second // after this time without a message
-	pingTimeout   = 5 * time.Second
 	queueLength   = 256                    // messages read ahead of their processing; then the stream has to wait
 	bundlesAhead  = 2                      // of those, large bundles
 	goodbyeWithin = 500 * time.Millisecond // how long a stop waits for the router to take the goodbye
@@ -39,7 +38,7 @@ func dial(addr string, cfg *tls.Config) (*grpc.ClientConn, error) {
 	return grpc.NewClient("dns:///"+addr, append(rpc.UpgradeHint(addr),
 		grpc.WithTransportCredentials(credentials.NewTLS(cfg)),
 		grpc.WithNoProxy(), // HTTPS_PROXY is for hosts outside the fleet
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: patience.RouterPing, Timeout: patience.RouterPong, PermitWithoutStream: true}),
 		grpc.WithStaticStreamWindowSize(window),
 		grpc.WithStaticConnWindowSize(2*window),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReceive)),

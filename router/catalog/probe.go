@@ -3,17 +3,18 @@ package catalog
 import (
 	"context"
 	"errors"
-	"io/fs"
+	"log/slog"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/probe"
 )
 
@@ -26,6 +27,10 @@ const probeQueue = 1024
 
 // probeLink opens the connections that the core asks for. It is zero without Config.ProbeMachines.
 type probeLink struct {
+	probes  *core.Probes
+	metrics *metrics
+	logger  *slog.Logger
+
 	attempts chan probe.Attempt
 	results  chan probeResult
 	connect  func(ctx context.Context, address string, timeout time.Duration) error
@@ -41,36 +46,28 @@ type probeResult struct {
 
 var outcomeNames = [...]string{probe.NotTried: "not_tried", probe.Open: "open", probe.Refused: "refused", probe.NoAnswer: "no_answer"}
 
-func (c *Client) openProbes() {
-	if !c.cfg.ProbeMachines {
-		return
-	}
-	c.probes = probeLink{
+func openProbes(c *Client) probeLink {
+	l := probeLink{
+		probes: c.core.Probes, metrics: c.metrics, logger: c.cfg.Logger,
 		attempts: make(chan probe.Attempt, probeQueue), results: make(chan probeResult, probeQueue),
 		connect: network.Probe, timer: time.NewTimer(0),
 	}
-	c.core.ProbeMachines(c.routers().Current, isLocal, time.Now())
-	if c.cfg.Dir == "" {
-		return
+	l.probes.Start(c.cfg.routers().Current, isLocal, time.Now())
+	if c.cfg.Dir != "" {
+		l.file = c.files.changeWriter(findingsFile)
+		c.files.read(findingsFile, l.probes.Load, slog.LevelWarn, "cannot read what the probes of ports had found: starting without it")
 	}
-	c.probes.file = &statefile.Writer{Write: writeChanges(c.stateFile(findingsFile))}
-	path := filepath.Join(c.cfg.Dir, findingsFile)
-	data, err := statefile.Read(path, maxFileBytes)
-	if err == nil {
-		err = c.core.LoadFindings(data)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		c.cfg.Logger.Warn("cannot read what the probes of ports had found: starting without it", "path", path, "err", err)
+	return l
+}
+
+// wait returns once the findings are saved.
+func (l *probeLink) wait() {
+	if l.file != nil {
+		<-l.file.Idle()
 	}
 }
 
-func (c *Client) closeProbes() {
-	if c.probes.file != nil {
-		<-c.probes.file.Idle()
-	}
-}
-
-// due returns a channel that receives when stepProbes has something to do.
+// due returns a channel that receives when step has something to do.
 func (l *probeLink) due() <-chan time.Time {
 	if l.timer == nil {
 		return nil
@@ -78,41 +75,41 @@ func (l *probeLink) due() <-chan time.Time {
 	return l.timer.C
 }
 
-// stepProbes starts the probes that are due, and saves and logs what they have found.
-func (c *Client) stepProbes() {
-	if c.probes.timer == nil {
+// step starts the probes that are due, and saves and logs what they have found.
+func (l *probeLink) step() {
+	if l.timer == nil {
 		return
 	}
-	attempts, again := c.core.Probe(time.Now())
-	c.probes.timer.Reset(time.Until(again))
+	attempts, again := l.probes.Next(time.Now())
+	l.timer.Reset(time.Until(again))
 	for _, a := range attempts {
 		select {
-		case c.probes.attempts <- a:
+		case l.attempts <- a:
 		default:
-			c.metrics.probes.WithLabelValues(outcomeNames[probe.NotTried]).Inc()
+			l.metrics.probes.WithLabelValues(outcomeNames[probe.NotTried]).Inc()
 		}
 	}
-	if !c.core.TakeFindingsChanged() {
+	if !l.probes.TakeChanged() {
 		return
 	}
-	machines, closedPaths := c.core.Findings()
-	c.metrics.demoted.Set(float64(machines))
-	c.metrics.closedPaths.Set(float64(closedPaths))
-	c.cfg.Logger.Info("the findings of the probes have changed", "unreachable_machines", machines, "closed_paths", closedPaths)
-	if c.probes.file != nil {
-		c.probes.file.Offer(c.core.EncodeFindings())
+	machines, closedPaths := l.probes.Findings()
+	l.metrics.demoted.Set(float64(machines))
+	l.metrics.closedPaths.Set(float64(closedPaths))
+	l.logger.Info("the findings of the probes have changed", "unreachable_machines", machines, "closed_paths", closedPaths)
+	if l.file != nil {
+		l.file.Offer(l.probes.Encode())
 	}
 }
 
-// probed passes a result to the core, and those that wait behind it.
-func (c *Client) probed(r probeResult) {
-	for left := len(c.probes.results); ; left-- {
-		c.metrics.probes.WithLabelValues(outcomeNames[r.outcome]).Inc()
-		c.core.Probed(r.attempt, r.outcome, r.ended)
+// finish passes a result to the core, and those that wait behind it.
+func (l *probeLink) finish(r probeResult) {
+	for left := len(l.results); ; left-- {
+		l.metrics.probes.WithLabelValues(outcomeNames[r.outcome]).Inc()
+		l.probes.Done(r.attempt, r.outcome, r.ended)
 		if left == 0 {
 			return
 		}
-		r = <-c.probes.results
+		r = <-l.results
 	}
 }
 
@@ -126,7 +123,7 @@ func (l *probeLink) run(ctx context.Context) error {
 			return nil
 		case a := <-l.attempts:
 			running.Go(func() {
-				outcome := outcomeOf(l.connect(ctx, a.Address, probe.Timeout))
+				outcome := outcomeOf(l.connect(ctx, a.Address, patience.ProbeAnswer))
 				select {
 				case l.results <- probeResult{a, outcome, time.Now()}:
 				case <-ctx.Done():

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
@@ -60,10 +61,6 @@ type rare struct {
 	comingUntil           time.Time // until when Get waits for a machine that is on its way; zero for none
 	draws                 *draws    // nil for a small app
 }
-
-// comingWait is how long Get waits for a machine that is on its way. It starts when the router
-// announces the machine, so that a long hold does not delay every request.
-const comingWait = 5 * time.Second
 
 func newTable() *table {
 	t := &table{seed: maphash.MakeSeed()}
@@ -189,7 +186,7 @@ func show(name string, app *core.App) entry {
 	case app.Candidates != nil:
 		out.rare = &rare{unhealthy: app.Unhealthy, candidates: app.Candidates, asleep: app.Asleep}
 	case !app.ComingSince.IsZero(): // it has no endpoints, so no candidates
-		out.rare = &rare{comingUntil: app.ComingSince.Add(comingWait), asleep: app.Asleep}
+		out.rare = &rare{comingUntil: app.ComingSince.Add(patience.Coming), asleep: app.Asleep}
 	case len(app.Asleep) > 0:
 		out.rare = &rare{candidates: app.Endpoints, asleep: app.Asleep}
 	}

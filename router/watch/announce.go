@@ -7,20 +7,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
-// A client gets AppSynced for a new app once all its regions have sent their machines.
-// Regions that send nothing for quietTimeout are not waited for, and none is after
-// maxAnnounceWait. A region that sends the lists of other apps after backlogAfter is not
-// quiet: it works through a burst of apps, and this one will have its turn.
-const (
-	quietTimeout    = 2 * time.Second
-	maxAnnounceWait = time.Minute
-	backlogAfter    = time.Second
-	timeoutsEvery   = 100 * time.Millisecond // between two searches for apps that have had their time
-)
+// timeoutsEvery is the time between two searches for apps that have had their time.
+const timeoutsEvery = 100 * time.Millisecond
 
 // await makes AppSynced due for an app.
 func (s *Session) await(j *watchedApp) {
@@ -105,7 +98,7 @@ func (s *Session) noteNews(j *watchedApp, now instant.Instant) {
 	if j.hasNews {
 		j.lastNews = now.Mono
 	}
-	if now.Mono-j.added >= backlogAfter {
+	if now.Mono-j.added >= patience.BusyRegion {
 		for _, region := range j.listedIn {
 			s.busy[region] = now.Mono
 		}
@@ -123,7 +116,7 @@ func (s *Session) hasHadItsTime(j *watchedApp, now instant.Instant) bool {
 			return false
 		}
 		at, ok := s.busy[sh.region]
-		return ok && now.Mono-at < quietTimeout
+		return ok && now.Mono-at < patience.QuietRegion
 	}
-	return now.Mono-j.added >= maxAnnounceWait || now.Mono-j.lastNews >= quietTimeout && !slices.ContainsFunc(j.regions, busy)
+	return now.Mono-j.added >= patience.AnyRegion || now.Mono-j.lastNews >= patience.QuietRegion && !slices.ContainsFunc(j.regions, busy)
 }

@@ -20,7 +20,7 @@ type Session struct {
 	toCheck     []*watchedApp                   // those of them that may have become ready since the last Announce
 	timeoutsAt  time.Duration                   // when Announce looks at all of them again, by the monotonic clock
 	lastParts   map[fleet.Region]*coverage.Part // for sharedPart
-	busy        map[fleet.Region]time.Duration  // when each region last sent a list that had waited for backlogAfter
+	busy        map[fleet.Region]time.Duration  // when each region last sent a list that had waited for patience.BusyRegion
 	unproven    *Unproven
 	listCurrent bool        // whether the list of regions is current, as the client was told
 	reannounce  []fleet.App // apps that get AppSynced again once the list is current

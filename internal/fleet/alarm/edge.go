@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// addBrokenCheck adds an alarm if the canary of a proxy's router finds its check broken.
+// addBrokenCheck adds an alarm if a proxy has told its router that its check is broken.
 func (f *finder) addBrokenCheck(p Process) {
 	if !p.Answers || p.Check.BrokenFor == 0 {
 		return

@@ -13,7 +13,7 @@ var byHarm = []Cause{
 	RegionDown, RegionQuiet, RegionHostsGone, RegionHostSilent, ProxyAbsent,
 	MachinesEnded, AppsUnroutable, MoreUnroutable, RouteVacant, XDSSettings,
 
-	// A proxy keeps old machines. A file that fails can make the canary blame good changes.
+	// A proxy keeps old machines.
 	TemplateFails, XDSRefused, MachineHeld, MachinesHeld, ProxyHangs, ProxyFails, EdgeGone,
 	EdgeHasNoRouter, TemplateWaits, XDSNoClusters, XDSWaits, TemplateIncomplete,
 

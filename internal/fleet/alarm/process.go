@@ -73,7 +73,7 @@ type Report struct {
 	Requests Requests // of an edge
 }
 
-// Check is what the canary of an edge's router knows of the edge's check.
+// Check is what an edge's router knows of the edge's check.
 type Check struct {
 	BrokenFor time.Duration // for how long it has hung, or has failed each time; zero until that is an alarm
 	Failure   string        // its error; empty if it hangs

@@ -33,12 +33,12 @@ var appRows = []Row{
 	},
 	{
 		Cause: AppChangesWait, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text:  []string{"Changes to {subject} are held back, because {proxies} received {rows} and then did not pass the canary check (a proxy must stay healthy with a change before the others get it)."},
+		Text:  []string{"Changes to {subject} are held back, because {proxies} received {rows} and then did not pass the canary check (a proxy must stay healthy with a change before other regions get it)."},
 		Steps: listHolds,
 	},
 	{
 		Cause: MachineDenied, Kind: Held, Severity: Notice, Title: "Machine denied",
-		Text:  []string{"The router does not send the latest change to {row} to its proxies, because an operator denied it."},
+		Text:  []string{"The router does not send the latest change to {row} to the proxies of other regions, because an operator denied it."},
 		Steps: listHolds,
 	},
 	{

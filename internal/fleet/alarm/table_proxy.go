@@ -3,7 +3,7 @@ package alarm
 // The kinds whose first row is in this file.
 const (
 	TooManyApps Kind = "too-many-apps" // clients that watch all apps do not get all
-	Held        Kind = "held"          // an app's changes have waited for a canary for over 15 s
+	Held        Kind = "held"          // for over 15 s, an app's new rows have stayed in their region, or a proxy has withheld one
 	Template    Kind = "template"      // an edge cannot write a template's file, or the proxy does not take it
 	XDS         Kind = "xds"           // a proxy refuses what an edge sends by xDS, or gets no clusters
 )
@@ -30,30 +30,30 @@ const (
 const (
 	appsInRegion = "{apps} in {region}"
 	changesWait  = "Changes to app {app} in region {region} have been held back since {date}."
-	homeHasIt    = "The proxies whose home is {home} already have the change, because it passed a first check."
-	othersKeep   = "The other proxies keep the app's previous machines."
+	homeHasIt    = "The proxies whose home is {home} load its changes at once, but each withholds a machine that has made it crash, hang or fail its check."
+	othersKeep   = "The proxies outside {border} lack these changes. Machines that end still leave them at once."
 	noFurtherApp = `Edges with apps = ["*"] keep their current apps, but receive no new ones.`
 )
 
 var (
-	restartProxies = Step{Text: "Restart proxies that crashed or hung, and fix or withdraw any bad machine. The router retries automatically."}
+	restartProxies = Step{Text: "Fix or withdraw any bad machine, and restart proxies that are down or hang. A change goes on as soon as one proxy survives it."}
 	nameApps       = []Step{{Text: "In the configuration files of the affected edges, list the apps by name in the key 'apps'."}}
 )
 
 var proxyRows = []Row{
 	{
 		Cause: MachineHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held", About: appsInRegion,
-		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).`, homeHasIt, othersKeep},
+		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker}, and then did not pass the canary check (a proxy must stay healthy with a change before other regions get it).`, homeHasIt, othersKeep},
 		Steps: []Step{
 			restartProxies,
-			{Text: "To block only this machine and let the other changes through", Command: firebreak("canary", "deny", "{region}/{worker}")},
-			{Text: "To send the machine to all proxies, although it may break them too", Command: firebreak("canary", "release", "{region}/{worker}"), Destroys: true},
+			{Text: "To keep this machine in its region until it changes", Command: firebreak("canary", "deny", "{border}/{worker}")},
+			{Text: "To let all proxies load the machine, although it may break them", Command: firebreak("canary", "release", "{region}/{worker}"), Destroys: true},
 		},
 		Subject: []string{"region", "app"},
 	},
 	{
 		Cause: MachinesHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held", About: appsInRegion,
-		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).", homeHasIt, othersKeep},
+		Text:    []string{changesWait, "{proxies} received {count} machines, and then did not pass the canary check (a proxy must stay healthy with a change before other regions get it).", homeHasIt, othersKeep},
 		Steps:   []Step{restartProxies, {Text: "To see the machines", Command: firebreak("canary", "list")}},
 		Subject: []string{"region", "app"},
 	},

@@ -15,19 +15,10 @@
 // verdicts into pools. docs/reference/addresses.md has the rule as a table.
 package evidence
 
-import "time"
+import (
+	"time"
 
-// The times of the rule.
-const (
-	// TrustFor is how long a machine keeps its rank while its source or daemon is silent.
-	TrustFor = time.Minute
-	// UnreachableAfter is how long a host must leave probes unanswered. It outlasts a lost packet.
-	UnreachableAfter = 3 * time.Second
-	// RefusedAfter is how long a port must refuse probes. It outlasts the quick restart of a program.
-	RefusedAfter = 5 * time.Second
-	// VanishedAfter is how long a short-lived host must leave probes unanswered. A cloud may then have
-	// given its address to a stranger.
-	VanishedAfter = time.Minute
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
 // Evidence is what one process knows about a machine. The zero value is a confirmed machine. Whoever
@@ -61,7 +52,7 @@ const (
 
 // SilenceOf returns the Silence of a source or daemon that has been silent for d.
 func SilenceOf(d time.Duration) Silence {
-	if d >= TrustFor {
+	if d >= patience.SilentSource {
 		return Lasting
 	}
 	return Brief
@@ -100,13 +91,13 @@ func Judge(e Evidence) Finding {
 		return Displaced
 	case unconfirmed && e.PortClosed, e.Terminating && (e.Silence == Lasting || unconfirmed && !e.KeepsPort):
 		return PortClosed
-	case e.ShortLived && e.Unreachable >= VanishedAfter:
+	case e.ShortLived && e.Unreachable >= patience.Vanished:
 		return Vanished
 	case e.Restored:
 		return Restored
-	case e.Unreachable >= UnreachableAfter:
+	case e.Unreachable >= patience.Unreachable:
 		return Unreachable
-	case e.Refused >= RefusedAfter:
+	case e.Refused >= patience.Refused:
 		return Refused
 	case e.Node == NodeExpired:
 		return Expired

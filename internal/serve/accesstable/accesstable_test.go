@@ -5,16 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	_ "google.golang.org/grpc/health/grpc_health_v1"
+	_ "google.golang.org/grpc/reflection/grpc_reflection_v1"
+	_ "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
-
-	_ "google.golang.org/grpc/health/grpc_health_v1"
-	_ "google.golang.org/grpc/reflection/grpc_reflection_v1"
-	_ "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
-
 	_ "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	_ "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	_ "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -97,7 +95,6 @@ var want = map[string]string{
 	"/firebreak.router.v1.RouterService/Lookup":        "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Query":         "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Watch":         "node gateway router operator client",
-	"/firebreak.router.v1.RouterService/WatchHome":     "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/ListRegions":   "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Status":        "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Fleet":         "node gateway global router operator client",

@@ -151,7 +151,7 @@ type Router struct {
 	Common
 	Globals  []string `toml:"globals" doc:"gRPC host:port of the global nodes"`
 	Routers  []string `toml:"routers" doc:"gRPC host:port of other routers that this router expects at startup; the rest are discovered"`
-	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies immediately, without trying it on one proxy (the canary) first"`
+	NoCanary bool     `toml:"no_canary" doc:"send each change to other regions immediately, without waiting until a proxy (a canary) has survived it"`
 	GRPC     GRPC     `toml:"grpc"`
 	HTTP     Page     `toml:"http"`
 	Postgres Postgres `toml:"postgres"`

@@ -89,6 +89,9 @@ func CheckOnHost(f File) (notes []string, err error) {
 		errs = append(errs, err)
 	} else {
 		errs = append(errs, Match(s.ID(), f))
+		if edge, ok := f.(*Edge); ok {
+			errs = append(errs, s.Home().Check(edge.Home))
+		}
 		notes = append(alarm.OfCertificate(s.Facts(""), time.Now()), nameNotes(s, mutualTLSOf(f))...)
 		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) && s.Holder().Host == "" { // one that has joined uses them
 			notes = append(notes, "this node is not a gateway, so it does not use the key 'globals'. Routers find a region through its gateways: set gateway = true on two to four nodes of the region")

@@ -34,8 +34,8 @@ type Switches struct {
 	FreezeEgress  bool     `toml:"freeze_egress" doc:"send no replicated data to peers; they catch up afterwards"`
 	ServeLastGood bool     `toml:"serve_last_good" doc:"keep the current directory (which apps run in which regions), and ignore updates from the global nodes"`
 	DenyNode      []string `toml:"deny_node" doc:"nodes to stop communicating with"`
-	DenyApp       []string `toml:"deny_app" doc:"apps whose lookups are refused; watchers keep the data that they have"`
-	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies immediately, even changes that failed on a trial proxy (the canary) or that an operator denied"`
+	DenyApp       []string `toml:"deny_app" doc:"apps whose lookups are refused, and whose new and changed machines stay in their regions; ends, state and health still reach all proxies"`
+	NoCanary      bool     `toml:"no_canary" doc:"send each change to other regions immediately, even one that no proxy (canary) has survived or that an operator denied; a proxy still withholds what has broken it"`
 }
 
 // The keys of Switches that nodes and routers support.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -74,7 +75,7 @@ func coldProbed(t *testing.T) *probed {
 
 func (p *probed) probeMachines() {
 	routers := func() []string { return []string{routerHost + ":7601"} }
-	p.ProbeMachines(routers, func(a netip.Addr) bool { return a.String() == ownHost }, p.now)
+	p.Probes.Start(routers, func(a netip.Addr) bool { return a.String() == ownHost }, p.now)
 	p.again = p.now
 	p.pending = nil
 }
@@ -100,18 +101,11 @@ func (p *probed) startRouter() {
 		p.send(in(region, live))
 		p.send(in(region, &routerv1.RegionSynced{}))
 	}
-	p.StepHome(in("", announced(true, liveRegions("iad"))), p.now)
 	p.send(in("", announced(true, liveRegions("ams", "iad"))))
 	p.install()
 }
 
-func (p *probed) send(m *routerv1.WatchResponse) {
-	if m.GetRegion() == "iad" {
-		p.StepHome(m, p.now)
-	} else {
-		deliver(p.Core, m, p.now)
-	}
-}
+func (p *probed) send(m *routerv1.WatchResponse) { p.Step(m, p.now) }
 
 func (p *probed) stopRouter() {
 	p.Lost(p.now)
@@ -126,7 +120,7 @@ func (p *probed) follow(ready bool, machines ...*regionv1.Machine) {
 		list.Rows = append(list.Rows, core.NodeRow{Machine: m, Position: p.position()})
 	}
 	for _, e := range []core.NodeEvent{{Kind: core.NodeEnded}, {Kind: core.NodeConnected, Ready: ready}, list, {Kind: core.NodeSynced, All: true}} {
-		p.StepNode(e, p.now)
+		p.Home.StepNode(e, p.now)
 		p.install()
 	}
 }
@@ -134,7 +128,7 @@ func (p *probed) follow(ready bool, machines ...*regionv1.Machine) {
 // stopNodes takes as long as a catalog needs to notice a silent node.
 func (p *probed) stopNodes() {
 	p.run(2 * time.Second)
-	p.StepNode(core.NodeEvent{Kind: core.NodeEnded}, p.now)
+	p.Home.StepNode(core.NodeEvent{Kind: core.NodeEnded}, p.now)
 	p.install()
 }
 
@@ -148,11 +142,11 @@ func (p *probed) setPower(on bool, machines ...*regionv1.Machine) {
 func (p *probed) restart() {
 	p.t.Helper()
 	lastGood := p.Append(nil, "test", p.now)
-	findings := p.EncodeFindings()
+	findings := p.Probes.Encode()
 	p.Core = core.New("")
 	p.Place.Home = "iad"
 	p.probeMachines()
-	if err := p.LoadFindings(findings); err != nil {
+	if err := p.Probes.Load(findings); err != nil {
 		p.t.Fatal(err)
 	}
 	if _, err := p.Load(lastGood, "test", p.now); err != nil {
@@ -164,7 +158,7 @@ func (p *probed) restart() {
 // install does what a catalog does after each event.
 func (p *probed) install() {
 	var attempts []probe.Attempt
-	attempts, p.again = p.Probe(p.now)
+	attempts, p.again = p.Probes.Next(p.now)
 	for _, a := range attempts {
 		p.pending = append(p.pending, probeInFlight{a, p.now})
 		p.began = append(p.began, p.now)
@@ -185,7 +179,7 @@ func (p *probed) run(d time.Duration) {
 		p.pending = slices.DeleteFunc(p.pending, func(f probeInFlight) bool {
 			outcome := p.outcome(f)
 			if outcome != probe.NotTried {
-				p.Probed(f.Attempt, outcome, p.now)
+				p.Probes.Done(f.Attempt, outcome, p.now)
 				woken = true
 			}
 			return outcome != probe.NotTried
@@ -200,7 +194,7 @@ func (p *probed) run(d time.Duration) {
 func (p *probed) outcome(f probeInFlight) probe.Outcome {
 	host, _, _ := strings.Cut(f.Address, ":")
 	switch age := p.now.Sub(f.began); {
-	case age >= probe.Timeout:
+	case age >= patience.ProbeAnswer:
 		return probe.NoAnswer
 	case age%time.Second != core.TickEvery, p.silent[host], p.silent[f.Address], p.cutOff && host != ownHost:
 		return probe.NotTried

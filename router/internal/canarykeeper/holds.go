@@ -2,6 +2,7 @@ package canarykeeper
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -77,7 +78,7 @@ func (k *Keeper) ReleaseHold(ctx context.Context, req *routerv1.ReleaseHoldReque
 	return &routerv1.ReleaseHoldResponse{Holds: holds}, err
 }
 
-// DenyHold keeps a held row from all proxies.
+// DenyHold keeps a held row in its region.
 func (k *Keeper) DenyHold(ctx context.Context, req *routerv1.DenyHoldRequest) (*routerv1.DenyHoldResponse, error) {
 	holds, err := k.resolveHold(ctx, "denied", req, k.cfg.Hub.Deny)
 	return &routerv1.DenyHoldResponse{Holds: holds}, err
@@ -149,6 +150,9 @@ func holdAlarm(holds []gate.Hold, since time.Time) alarm.Finding {
 	args := alarm.Args{"app": string(h.App), "region": string(h.Region), "date": since.UTC().Format("January 2, 15:04 UTC"), "proxies": alarm.JoinNames(h.Proxies)}
 	if h.AtHome {
 		args["home"] = string(h.Region)
+	}
+	if slices.ContainsFunc(holds, func(h gate.Hold) bool { return h.Waits }) {
+		args["border"] = string(h.Region)
 	}
 	if len(holds) > 1 {
 		args["count"] = strconv.Itoa(len(holds))

@@ -83,7 +83,7 @@ func (s *Service) ReleaseHold(ctx context.Context, req *routerv1.ReleaseHoldRequ
 	return s.cfg.Canaries.ReleaseHold(ctx, req)
 }
 
-// DenyHold keeps a held row from all proxies.
+// DenyHold keeps a held row in its region.
 func (s *Service) DenyHold(ctx context.Context, req *routerv1.DenyHoldRequest) (*routerv1.DenyHoldResponse, error) {
 	return s.cfg.Canaries.DenyHold(ctx, req)
 }

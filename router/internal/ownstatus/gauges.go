@@ -33,9 +33,9 @@ var (
 	warningsDesc = prometheus.NewDesc("firebreak_router_warnings",
 		"Warnings at the top of 'firebreak status', by kind and region. The region is empty for an edge's own warnings.", []string{"kind", "region"}, nil)
 	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
-		"Proxies that are ready to try this router's changes first (as the canary). Proxies that share a certificate count as one.", nil, nil)
+		"Proxies at this router that can try new rows now (canaries). Proxies that share a certificate count as one.", nil, nil)
 	holdsDesc = prometheus.NewDesc("firebreak_router_canary_holds",
-		"Apps whose changes in one region have waited over 15 s for one proxy (the canary) to confirm them. 'firebreak status' lists them.", nil, nil)
+		"Apps with a change in one region that no proxy (canary) has survived, or that a proxy has withheld, for over 15 s. 'firebreak status' lists them.", nil, nil)
 	regionAgeDesc = prometheus.NewDesc("firebreak_router_region_age_seconds",
 		"Age of this router's data about a region; -1 if it has none.", []string{"region"}, nil)
 )

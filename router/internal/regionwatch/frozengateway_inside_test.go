@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -52,8 +53,8 @@ func TestASilentGatewayIsLeftEarlyOnlyIfAReadyPeerTakesItForDead(t *testing.T) {
 		want  error
 		after time.Duration
 	}{
-		{gatewayPair{seenAs: "dead", peerReady: true}, errDead, overdueAfter},
-		{gatewayPair{seenAs: "dead", peerReady: true, statuses: 12}, errDead, time.Minute + overdueAfter},
+		{gatewayPair{seenAs: "dead", peerReady: true}, errDead, patience.GatewayOverdue},
+		{gatewayPair{seenAs: "dead", peerReady: true, statuses: 12}, errDead, time.Minute + patience.GatewayOverdue},
 		{gatewayPair{seenAs: "dead"}, errSilent, coverage.MaxAge + checkEvery},
 		{gatewayPair{seenAs: "alive", peerReady: true}, errSilent, coverage.MaxAge + checkEvery},
 	} {
@@ -74,7 +75,7 @@ func TestASilentGatewayIsLeftEarlyOnlyIfAReadyPeerTakesItForDead(t *testing.T) {
 						grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))
 				},
 			})
-			h.feed.Update(func(core *watch.Region) { core.Add(1, "web", h.now()) })
+			h.feed.Update(func(core *watch.Region) { subscribe(core, 1, h.now()) })
 			if err := h.runStream(t.Context()); !errors.Is(err, c.want) || time.Since(begun) != c.after {
 				t.Errorf("%+v: %v after %v, want %v after %v", c.pair, err, time.Since(begun), c.want, c.after)
 			}

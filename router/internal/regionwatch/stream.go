@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -28,14 +29,8 @@ import (
 )
 
 const (
-	checkEvery      = time.Second      // between two checks of a stream
-	connectPatience = 2 * time.Second  // for opening a stream; then clients get the last known machines
-	idleTimeout     = 10 * time.Second // a stream without a watched app is closed after this time
-	unreadyPatience = 5 * time.Second  // of a gateway that is not ready, before another one is looked for
-	switchEvery     = 30 * time.Second // between two searches for a ready gateway
-
-	// A gateway sends its status every 5 s. After this much silence, the others are asked whether it is dead.
-	overdueAfter = 5500 * time.Millisecond
+	checkEvery  = time.Second      // between two checks of a stream
+	idleTimeout = 10 * time.Second // a stream without a watched app is closed after this time
 )
 
 // regionWatch keeps the stream of one region's hub.Feed. Safe for concurrent use.
@@ -186,7 +181,7 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 			h.client.RecordAttempt(gw.Address, 0, err)
 		}
 	}()
-	late := time.AfterFunc(connectPatience, func() { h.feed.Update(func(core *watch.Region) { core.ConnectLate(h.now()) }) })
+	late := time.AfterFunc(patience.GatewayOpen, func() { h.feed.Update(func(core *watch.Region) { core.ConnectLate(h.now()) }) })
 	stream, err := regionv1.NewRegionServiceClient(gw.Conn).Watch(ctx)
 	late.Stop()
 	if err != nil {
@@ -240,7 +235,7 @@ func (h *regionWatch) nextGateway(list []regionclient.Gateway) regionclient.Gate
 // TCP does not notice a frozen process, and silence alone may mean that the link or this router is slow.
 func (h *regionWatch) awaitDeath(ctx context.Context, gw regionclient.Gateway, begun instant.Instant) bool {
 	untilOverdue := func() time.Duration {
-		return max(begun.Mono, time.Duration(h.heardAt.Load())) + overdueAfter - h.now().Mono
+		return max(begun.Mono, time.Duration(h.heardAt.Load())) + patience.GatewayOverdue - h.now().Mono
 	}
 	for backoff.Wait(ctx, max(untilOverdue(), checkEvery/2)) == nil {
 		if untilOverdue() <= 0 && h.client.IsReportedDead(ctx, gw) {
@@ -289,10 +284,6 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 	}
 }
 
-// A gateway's status may wait behind many lists that the router has not read yet. A new stream would
-// bring all those lists again, so one that still delivers them is kept for this long.
-const backlogPatience = 5 * time.Minute
-
 // checkStream returns why the stream should end, or nil. errUnready means that the caller
 // should first look for a ready gateway.
 func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
@@ -311,9 +302,9 @@ func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
 	switch {
 	case now.Since(idle) > idleTimeout:
 		return errIdle
-	case silent > backlogPatience || silent > coverage.MaxAge && now.Mono-time.Duration(h.heardAt.Load()) > coverage.MaxAge:
+	case silent > patience.GatewayBacklog || silent > coverage.MaxAge && now.Mono-time.Duration(h.heardAt.Load()) > coverage.MaxAge:
 		return errSilent
-	case spoke && !ready && now.Since(begun) > unreadyPatience && now.Since(h.switchedAt) > switchEvery && len(h.client.Record().Gateways) > 1:
+	case spoke && !ready && now.Since(begun) > patience.GatewayUnready && now.Since(h.switchedAt) > patience.GatewaySearch && len(h.client.Record().Gateways) > 1:
 		h.switchedAt = now
 		return errUnready
 	}

@@ -19,16 +19,18 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
 
-// watchOf returns the watch of the region iad, at a hub without canaries.
+// watchOf returns the watch of the region iad.
 func watchOf(t *testing.T, cfg regionclient.Config) *regionWatch {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Denied = func(record.Node) bool { return false }
@@ -41,13 +43,18 @@ func watchOf(t *testing.T, cfg regionclient.Config) *regionWatch {
 		Regions: regions, Transit: new(transit.Meter), Now: cfg.Now, Logger: cfg.Logger,
 		Hub: hub.New(hub.Config{
 			Directory: directorycopy.New(directorycopy.Config{Fleet: "test", Now: cfg.Now}).ForHub(),
-			Now:       cfg.Now, NoCanary: true, NewLock: func() hub.Locker { return new(sync.Mutex) },
+			Now:       cfg.Now, NewLock: func() hub.Locker { return new(sync.Mutex) },
 		}),
 		Metrics: Metrics{
 			Interests: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "gauge"}, []string{"region"}),
-			BadRows:   counters("region"), Streams: counters("region"), Resumes: counters("region", "result"),
+			BadRows:   counters("region"), Streams: counters("region"),
 		},
-	}, "iad", regions.Client("iad"), nil)
+	}, "iad", regions.Client("iad"), watch.Saved{})
+}
+
+func subscribe(core *watch.Region, sub watch.Subscriber, now instant.Instant) {
+	core.Join(sub, false)
+	core.Add(sub, "web", now)
 }
 
 // A client's watch reads the cores of all its regions in turn. If a panic left one core
@@ -57,7 +64,7 @@ func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 		Now: func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
 	})
 	const sub = 1
-	h.feed.Update(func(core *watch.Region) { core.Add(sub, "web", h.now()) })
+	h.feed.Update(func(core *watch.Region) { subscribe(core, sub, h.now()) })
 	take := func() (err error) {
 		defer h.client.RecoverPanic(&err)
 		h.feed.Update(func(*watch.Region) { panic("a row that nobody thought of") })
@@ -87,7 +94,7 @@ func TestAStreamOpensOnceAClientHasSubscribed(t *testing.T) {
 				t.Errorf("%s: it tries a stream: %v", when, got)
 			}
 		}
-		h.feed.Read(func(core *watch.Region) { core.Add(1, "web", h.now()) }) // as a client subscribes; it calls Update after its last app
+		h.feed.Read(func(core *watch.Region) { subscribe(core, 1, h.now()) }) // as a client subscribes; it calls Update after its last app
 		go func() { _ = h.run(t.Context()) }()
 		expect("while the client subscribes", false)
 		h.feed.Update(func(*watch.Region) {})
@@ -103,7 +110,7 @@ func TestAStreamOpensIfTheLastAppWasRemovedAndAddedAgain(t *testing.T) {
 			Now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
 			Record: func(fleet.Region) appreport.Region { attempts.Add(1); return appreport.Region{} },
 		})
-		add := func(core *watch.Region) { core.Add(1, "web", h.now()) }
+		add := func(core *watch.Region) { subscribe(core, 1, h.now()) }
 		h.feed.Update(add)
 		h.feed.Read(func(core *watch.Region) { core.Remove(1, "web") })
 		go func() { _ = h.run(t.Context()) }()
@@ -127,11 +134,11 @@ func TestAWatchLeavesAnUnreadyGatewayOnceThereIsAnother(t *testing.T) {
 		Now: func() instant.Instant { return now }, Record: func(fleet.Region) appreport.Region { return rec },
 	})
 	begun := now
-	now = now.Add(unreadyPatience + time.Second)
+	now = now.Add(patience.GatewayUnready + time.Second)
 	h.feed.Update(func(core *watch.Region) {
-		core.Connected(1, begun)
+		core.Connected()
 		stale := &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_STALE}
-		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: stale}}}, now); err != nil {
+		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: stale}}}, packed.None, now); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -152,7 +159,7 @@ func TestAStreamWhoseStatusIsLateIsKeptWhileItDelivers(t *testing.T) {
 	}{
 		{time.Minute, time.Second, nil},
 		{time.Minute, coverage.MaxAge + time.Second, errSilent},
-		{backlogPatience + time.Second, time.Second, errSilent},
+		{patience.GatewayBacklog + time.Second, time.Second, errSilent},
 	} {
 		now := begun.Add(c.status)
 		h := watchOf(t, regionclient.Config{
@@ -201,8 +208,8 @@ func TestAnOutageIsTwoLinesOfTheLog(t *testing.T) {
 		Logger: slog.New(slog.NewTextHandler(&log, nil)), Now: func() instant.Instant { return now },
 	})
 	h.feed.Update(func(core *watch.Region) {
-		core.Connected(1, now)
-		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}}}, now); err != nil {
+		core.Connected()
+		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}}}, packed.None, now); err != nil {
 			t.Fatal(err)
 		}
 	})

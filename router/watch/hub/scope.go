@@ -7,17 +7,15 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
-
-// routedPatience is how long a client's first list of apps waits for the regions' lists of routed apps.
-const routedPatience = 2 * time.Second
 
 // scope narrows a watch of all apps to those of the home, and those with a route. The router keeps no
 // history for this: a client adds by name each app that it still serves.
 type scope struct {
 	states    map[fleet.Region]watch.RoutedState // of the lists that the client watches, as last seen
-	waitUntil time.Duration                      // end of routedPatience, by the monotonic clock
+	waitUntil time.Duration                      // end of patience.RoutedApps, by the monotonic clock
 }
 
 // newScope returns nil unless the client asks for a scope.
@@ -37,7 +35,7 @@ func (c *Client) updateScope(regions []fleet.Region) (complete, wait bool) {
 		return true, false
 	}
 	now := c.hub.cfg.Now().Mono
-	s.waitUntil = cmp.Or(s.waitUntil, now+routedPatience)
+	s.waitUntil = cmp.Or(s.waitUntil, now+patience.RoutedApps)
 	complete = true
 	for _, region := range slices.Concat(regions, slices.Sorted(maps.Keys(s.states))) { // some may have been removed
 		if state := c.followRouted(region); state != 0 && !c.takesAll(region) {

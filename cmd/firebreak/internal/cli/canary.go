@@ -21,43 +21,36 @@ import (
 func canaryCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "canary", Short: "Show, release or deny changes that routers hold back from proxies",
-		Long: `A router sends an app's changes to one proxy first, the canary, and to the other
-proxies once the canary has passed its check. If two proxies do not answer, the
-router holds back that app's changes in that region, and retries automatically.
-The rows that those two proxies received are listed as "holds".
+		Long: `The proxies of a region load its changes at once. A new or changed machine goes to
+the proxies of other regions after a proxy with a check, a canary, has survived
+it for a second. If none does, the change is held. A proxy that has crashed or
+hung twice with a change withholds it, which is listed as a hold too.
 
-A region's new machines go to the proxies of other homes only after a second
-check in their own. If that check does not pass, all proxies whose home is the
-region already have the held rows, and the others do not.
-
-Meanwhile, proxies keep the machines that they have: they miss new ones, and
-still try those that have stopped. To end a hold, fix or withdraw the bad
-machine and restart the proxies that crashed or hung. To end the hold sooner,
-approve the change with 'canary release', or reject it with 'canary deny'. A
-router keeps its holds and denials when it restarts.
+Meanwhile, proxies miss the app's new machines. Ends, state and health are never
+held. To end a hold, fix or withdraw the bad machine, and restart the proxies
+that are down. Or approve the change with 'canary release', or reject it with
+'canary deny'. A router keeps its holds and denials when it restarts.
 
 Each router has its own holds, so these commands query the routers that you
 name, and all other routers that they know of. docs/reference/canary.md has the
 rules.`,
 	}
 	deny := &cobra.Command{
-		Use: "deny REGION/WORKER", Short: "Block a held machine change, and send the other changes to the proxies",
-		Long: `Reject a machine change that routers hold back because proxies failed after
-receiving it. Every router that holds the change blocks this version of the
-machine's row; a later version is not blocked. The app's other changes are sent
-to the proxies, and the alarm clears.`,
+		Use: "deny REGION/WORKER", Short: "Keep a held machine change in its region",
+		Long: `Reject a held machine change. Every router that holds it keeps this version of
+the machine's row from the proxies of other regions, even if a proxy survives it
+later, and the alarm clears. A later version is not blocked.
+
+The proxies of the machine's own region are not affected. To take the machine
+from them, withdraw it.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryDoneJSON, holdJSON),
 		Example:     `  firebreak canary deny iad/iad-1`,
 	}
 	release := &cobra.Command{
 		Use: "release REGION/WORKER", Short: "Send a held machine change to all proxies",
-		Long: `Approve a machine change that routers hold back because proxies failed after
-receiving it. Every router that holds the change sends it to all proxies
-immediately. A bad change can crash or hang all of them. If the proxies failed
-for another reason, you can also just wait: the hold clears automatically.
-
-If an edge's template check refuses the machine's address, that edge keeps its
-old file for all apps until you fix or withdraw the machine.
+		Long: `Approve a held machine change. Every router that holds it sends it to all proxies
+immediately, and the proxies that withhold it try it again. A bad change can
+crash or hang all of them, in every region.
 
 To release a change that 'canary deny' has blocked, name it with --machine.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryDoneJSON, holdJSON),
@@ -71,11 +64,10 @@ To release a change that 'canary deny' has blocked, name it with --machine.`,
 func canaryListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List held-back changes, and the proxies that try changes first", Args: cobra.NoArgs,
-		Long: `List the machine changes that each router holds back (holds), and the router's
-proxies. The proxies are listed in the order in which the router picks them as
-the canary, the proxy that tries a change first. A proxy is "ready", "late" (it
-did not answer in time) or "failed" (its own check fails). A proxy without a
-check is never a canary. A region's changes go first to proxies with that home.
+		Long: `List the machine changes that have waited at a router for 2 s, or that a proxy
+withholds (holds), and each router's proxies. A proxy is "ready", "late" (its
+check hangs) or "failed" (its check fails). A proxy without a check is never a
+canary. A proxy with a home reports to every router, so each one lists it.
 
 Exits with 4 if some routers did not answer.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryProxiesJSON, holdJSON),
@@ -216,10 +208,10 @@ canaries | one object for each proxy:
   name | the name in its certificate
   home | its home region, if it has one
   state | ready, late or failed
-  connections | number of processes that use its certificate; the two connections of a proxy with a home count as one
-  answer_time_us | its usual response time
-  answer_within_ms | its time limit for a response
-  checks | true if the proxy runs a check on each change before it answers the router
+  connections | number of processes that use its certificate
+  answer_time_us | how long its check took when its state last changed
+  answer_within_ms | how long its check should take
+  checks | true if the proxy has a check that can try changes now
   failure | why that check fails
 `
 
@@ -232,8 +224,8 @@ const holdJSON = `
 A hold:
 region, worker, machine, app | identify the machine whose row is held back
 scope | what is held back: "app" (the app's changes in this region), or "machine" if the row is denied
-proxies | the proxies that tried the row, and did not pass their check
+proxies | the proxies that withhold the row; if none does, those that should try it
 rows | number of rows that are held back
 since_unix_ms | when the hold began
-denied | true if an operator has blocked the row with 'canary deny'
+denied | true if an operator has blocked the row with 'canary deny', or its app with 'deny_app'
 `

@@ -96,7 +96,7 @@ func TestCanaryCommandsExitWithTheirResult(t *testing.T) {
 		}
 	}
 	got := run(t, "", words("canary release iad/w1 --machine m7", f.entry(holding())...)...)
-	if got.code != exit.NotFound || !strings.Contains(got.err, `no router has a hold of machine "m7" on iad/w1`) {
+	if got.code != exit.NotFound || !strings.Contains(got.err, `no router has such a hold of machine "m7" on iad/w1`) {
 		t.Error(got)
 	}
 }

@@ -95,7 +95,7 @@ regions | one object for each region:
   because, age_ms | the region's state in words, and the age of its data
 machines | machines as described below, which also have:
   traffic | true if proxies list the machine for this service
-  held | true if it is routable, but a canary or an operator's denial keeps it from the proxies
+  held | true if it is routable, but a canary or an operator's denial keeps it from the proxies of other regions, or from the edge that you name
   because, age_ms | why the machine does or does not get traffic, and for how long
 pool | with --edge:
   edge, home, service |

@@ -25,7 +25,7 @@ func watchCommand(e *env) *cobra.Command {
 		Use:   "watch APP | watch SELECT",
 		Short: "Follow an app's machines, or a SELECT on one node",
 		Long: `Follow the machines of an app across regions, until you interrupt it. If the
-router fails, the watch continues where it left off, with another router.
+router fails, the watch continues with another one, which lists all machines anew.
 
 An argument that contains white space is a SELECT: one region node (--node or
 --socket) sends the current rows, and then their changes. If the connection is

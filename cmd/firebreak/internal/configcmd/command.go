@@ -28,8 +28,9 @@ func checkCommand() *cobra.Command {
 		Use: "check FILE", Short: "Check a configuration file",
 		Long: `Check a configuration file, and report all its errors. On the node's own host,
 the command also reads the certificate, key, CA, token and control files, and
-checks that the names in the certificate match the configuration. It also parses
-the templates of an edge, and the service files of the worker daemon.
+checks that the names in the certificate and an edge's home match the
+configuration. It also parses the templates of an edge, and the service files of
+the worker daemon.
 
 Run it before each restart, and after you install a new release. It fails, and
 names the step to take, if the restart would withdraw a machine, close a route

@@ -1,5 +1,5 @@
 // Package appwatch follows the machines of one app through a router. If the router fails, the watch
-// continues with another one at the same position, so no change is lost.
+// continues with another one, which lists the machines anew.
 package appwatch
 
 import (

@@ -177,12 +177,12 @@ func (a *Answer) explainContested() {
 // may then route differently than the list of machines says.
 func (a *Answer) explainHolds(holds []canaryadmin.Hold) {
 	for i, h := range holds {
-		sameWait := func(o canaryadmin.Hold) bool { return !o.Denied && o.Subject() == h.Subject() }
+		sameWait := func(o canaryadmin.Hold) bool { return !o.Denied && o.App == h.App && o.Region == h.Region }
 		if h.App != a.App || !h.Denied && slices.ContainsFunc(holds[:i], sameWait) {
 			continue
 		}
 		cause, args := alarm.AppChangesWait, alarm.Args{
-			"subject": h.Subject(), "proxies": cmp.Or(alarm.JoinNames(h.Proxies), "proxies"), "rows": h.RowText(),
+			"subject": "app " + h.App + " in region " + h.Region, "proxies": cmp.Or(alarm.JoinNames(h.Proxies), "proxies"), "rows": h.RowText(),
 		}
 		if h.Denied {
 			cause, args = alarm.MachineDenied, alarm.Args{"row": h.RowText()}

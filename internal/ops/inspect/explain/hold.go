@@ -13,7 +13,7 @@ import (
 // passedWithin limits fetchPassed.
 const passedWithin = 3 * time.Second
 
-// fetchPassed returns the machines of an app that a router gives its proxies as routable, by region,
+// fetchPassed returns the machines of an app that a router gives foreign proxies as routable, by region,
 // worker and id. During a hold, these differ from the newest rows. It returns nil if it cannot find out.
 func fetchPassed(ctx context.Context, c *client.Client, app string) map[[3]string]bool {
 	ctx, cancel := context.WithTimeout(ctx, passedWithin)
@@ -33,26 +33,23 @@ func fetchPassed(ctx context.Context, c *client.Client, app string) map[[3]strin
 	return passed
 }
 
-// markHeld finds the routable machines whose latest change the router keeps from its proxies. A hold
-// names only the suspects; later machines of the app wait behind them.
+// markHeld finds the routable machines whose latest change is held. A hold does not concern an edge of the
+// machine's own region, unless it names that edge.
 func (a *Answer) markHeld(v *view) {
 	for i := range a.Machines {
 		m := &a.Machines[i]
-		named := slices.IndexFunc(v.holds, func(h canaryadmin.Hold) bool {
-			return h.Region == m.Region && h.Worker == m.Worker && h.Machine == m.ID
-		})
-		waits := slices.ContainsFunc(v.holds, func(h canaryadmin.Hold) bool { return h.App == a.App && h.Region == m.Region && !h.Denied })
-		hasPassed := v.passed[[3]string{m.Region, m.Worker, m.ID}]
+		at := slices.IndexFunc(v.holds, func(h canaryadmin.Hold) bool { return h.Names(m.Region, m.Worker, m.ID) })
+		if at < 0 || !m.Routable {
+			continue
+		}
+		hold, pool := v.holds[at], v.app.Pool
 		switch {
-		case !m.Routable:
-		case named >= 0 && hasPassed:
-			m.holdNote = "; proxies use an earlier version: " + v.holds[named].Why()
-		case named >= 0:
+		case pool != nil && pool.Home == m.Region && !slices.Contains(hold.Proxies, pool.Edge):
+		case v.passed[[3]string{m.Region, m.Worker, m.ID}]:
+			m.holdNote = "; some proxies have at most an earlier version: " + hold.Why()
+		default:
 			m.Held = true
-			m.holdNote = "held back: " + v.holds[named].Why()
-		case waits && v.passed != nil && !hasPassed:
-			m.Held = true
-			m.holdNote = "held back: it waits behind a change that has not passed a canary"
+			m.holdNote = "held back: " + hold.Why()
 		}
 	}
 }

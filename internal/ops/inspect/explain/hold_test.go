@@ -19,9 +19,9 @@ func TestAHeldOrDeniedMachineGetsNoTraffic(t *testing.T) {
 		passed          string // ids; "?" if unknown
 		traffic, reason string // ids that get traffic, and a part of the reason of "bad"
 	}{
-		{"held", false, "old", "old", "held back: its latest change has not passed"},
+		{"held", false, "old next", "next old", "held back: its latest change has not passed"},
 		{"denied", true, "old next", "next old", "held back: an operator denied"},
-		{"an update is held", false, "old bad", "bad old", "proxies use an earlier version"},
+		{"an update is held", false, "old next bad", "bad next old", "at most an earlier version"},
 		{"the watch fails", false, "?", "next old", "held back"},
 	} {
 		for _, edge := range []string{"", "e1"} {
@@ -51,9 +51,22 @@ func TestAHeldOrDeniedMachineGetsNoTraffic(t *testing.T) {
 			}
 			n := len(strings.Fields(c.traffic))
 			got := a.Summary(time.Time{})
-			if !strings.HasPrefix(got, fmt.Sprint(n, " of 3")) || !strings.HasSuffix(got, fmt.Sprint(3-n, " held back from proxies")) {
+			if !strings.HasPrefix(got, fmt.Sprint(n, " of 3")) || strings.HasSuffix(got, "1 held back from proxies") != (n == 2) {
 				t.Errorf("%s at edge %q: %s", c.name, edge, got)
 			}
+		}
+	}
+}
+
+func TestAHoldAtHomeConcernsOnlyTheEdgesThatItNames(t *testing.T) {
+	for edge, held := range map[string]bool{"withholds": true, "other": false} {
+		v := &view{holds: []canaryadmin.Hold{{Region: "iad", Worker: "w1", Machine: "bad", App: "web", Proxies: []string{"withholds"}}}}
+		v.app.Coverage = coverage.Entries{"iad": {State: "live"}}
+		v.app.Pool = &poolview.Pool{Edge: edge, Home: "iad", Machines: []poolview.Machine{{Region: "iad", Worker: "w1", ID: "bad", Listed: true, Share: 1}}}
+		v.app.Machines = []json.RawMessage{json.RawMessage(`{"region": "iad", "worker": "w1", "id": "bad", "app": "web", "state": "MACHINE_STATE_STARTED",
+			"addresses": ["10.0.0.1"], "services": [{"name": "http", "port": 80}], "current": true, "routable": true}`)}
+		if m := explained(t, v).Machines[0]; m.Held != held || m.Traffic == held {
+			t.Errorf("at edge %s: held %v, traffic %v: %s", edge, m.Held, m.Traffic, m.Because)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// Hold is a row that proxies got and have not answered for, while its app waits at a router. Its
+// Hold is a row that stays in its region because no proxy has survived it, or that a proxy withholds. Its
 // first four fields name the row.
 type Hold struct {
 	Region  string   `json:"region"`
@@ -20,7 +20,7 @@ type Hold struct {
 	Machine string   `json:"machine"`
 	App     string   `json:"app"`
 	Scope   string   `json:"scope"`   // what waits: app, or machine if it is denied
-	Proxies []string `json:"proxies"` // that got it
+	Proxies []string `json:"proxies"` // that withhold it, or else that should try it
 	Rows    uint64   `json:"rows"`    // that wait
 	Since   int64    `json:"since_unix_ms"`
 	Denied  bool     `json:"denied"`
@@ -42,12 +42,9 @@ func HoldsOf(holds []*routerpb.Hold) []Hold {
 // Path returns REGION/WORKER, by which deny and release name the hold.
 func (h Hold) Path() string { return alarm.NodePath(h.Region, h.Worker) }
 
-// Subject names what is held, for example "app web in region iad".
-func (h Hold) Subject() string {
-	if h.Scope == "machine" {
-		return "machine " + h.Machine
-	}
-	return "app " + h.App + " in region " + h.Region
+// Names reports whether the hold is about a machine's row.
+func (h Hold) Names(region, worker, machine string) bool {
+	return h.Region == region && h.Worker == worker && h.Machine == machine
 }
 
 // Why says why proxies do not get the row of the hold.
@@ -101,10 +98,10 @@ func (r *Router) Warning() string {
 	}
 	switch {
 	case r.Off:
-		return "has canaries switched off by no_canary: it sends each change to all its proxies"
+		return "has canaries switched off by no_canary: it sends each change to other regions at once"
 	case len(shared) > 0:
 		return "has connections that share a certificate: " + alarm.Abbreviate(shared) +
-			". They count as one proxy, so a bad row can reach all of them. " +
+			". They count as one proxy, so a bad row of another region can reach all of them. " +
 			"Give each proxy a certificate with its own name."
 	}
 	return ""

@@ -189,9 +189,9 @@ func TestADecisionThatChangesNothingSaysWhy(t *testing.T) {
 		code         int
 		says         string
 	}{
-		{"iad/w9", r1, exit.NotFound, `machine "\u202em1" of app web on iad/w1`},
-		{"iad/w2", r1, exit.NotFound, `firebreak canary release iad/w2 --machine 'it'\''s'`},
-		{"iad/w1", entry(t, f, holding()), exit.NotFound, "or any other hold"},
+		{"iad/w9", r1, exit.NotFound, "no router has such a hold of iad/w9"},
+		{"iad/w2", r1, exit.NotFound, "A denied change needs --machine"},
+		{"iad/w1", entry(t, f, holding()), exit.NotFound, "firebreak canary list"},
 		{"iad/w1", entry(t, f, &router{refuses: true}, down), exit.Denied, "only operators"},
 		{"iad/w1", fleettest.Nowhere(t), exit.Unanswered, "refused"},
 	} {

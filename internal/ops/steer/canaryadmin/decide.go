@@ -14,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -39,7 +38,7 @@ type Decision string
 
 // The decisions.
 const (
-	Deny    Decision = "denied"   // keep the row from all proxies
+	Deny    Decision = "denied"   // keep the row in its region
 	Release Decision = "released" // send the row to all proxies
 )
 
@@ -74,40 +73,17 @@ func (a Answer) DecisionErr(row Row) error {
 		return a.Err()
 	}
 	if !a.Complete {
-		return exit.With(exit.Partial, errors.Join(a.noHoldError("no router that answered", row), a.Err()))
+		return exit.With(exit.Partial, errors.Join(row.noHoldError("no router that answered"), a.Err()))
 	}
-	return exit.With(exit.NotFound, a.noHoldError("no router", row))
+	return exit.With(exit.NotFound, row.noHoldError("no router"))
 }
 
-// maxHoldsInError limits the holds that an error lists.
-const maxHoldsInError = 10
-
-// noHoldError says that row matches no hold, and lists the holds that there are.
-func (a Answer) noHoldError(who string, row Row) error {
-	var lines []string
-	for _, r := range a.Routers {
-		for _, h := range r.Holds {
-			line := h.RowText()
-			if h.Denied {
-				release := fleet.Command("canary", "release", h.Path(), "--machine", h.Machine)
-				line += " is denied; to send it to all proxies: " + release
-			}
-			line = printable.Text(line)
-			if !slices.Contains(lines, line) {
-				lines = append(lines, line)
-			}
-		}
-	}
-	wanted := "an open hold of " + alarm.NodePath(row.region, row.worker)
+// noHoldError says that row matches no hold.
+func (row Row) noHoldError(who string) error {
+	wanted := alarm.NodePath(row.region, row.worker)
 	if row.machine != "" {
-		wanted = fmt.Sprintf("a hold of machine %q on %s", row.machine, alarm.NodePath(row.region, row.worker))
+		wanted = fmt.Sprintf("machine %q on %s", row.machine, wanted)
 	}
-	if len(lines) == 0 {
-		return fmt.Errorf("%s has %s, or any other hold", who, wanted)
-	}
-	if len(lines) > maxHoldsInError {
-		more := fmt.Sprintf("%d more: %s", len(lines)-maxHoldsInError, fleet.Command("canary", "list"))
-		lines = append(lines[:maxHoldsInError], more)
-	}
-	return fmt.Errorf("%s has %s. The holds (changes kept back from proxies) are:\n  %s", who, wanted, strings.Join(lines, "\n  "))
+	return fmt.Errorf("%s has such a hold of %s. A denied change needs --machine, and one that has left its region cannot be denied. To see the holds: %s",
+		who, wanted, fleet.Command("canary", "list"))
 }

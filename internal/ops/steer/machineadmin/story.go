@@ -40,17 +40,13 @@ func describe(claims []regionClaim, holds ...canaryadmin.Hold) Found {
 }
 
 // whyHeld says how a router's holds keep a row from its proxies, or returns "".
-func whyHeld(r claim.Row, holds []canaryadmin.Hold) (why string) {
+func whyHeld(r claim.Row, holds []canaryadmin.Hold) string {
 	for _, h := range holds {
-		switch {
-		case h.Region != string(r.Location.Region) || h.App != string(r.App):
-		case h.Worker == string(r.Location.Worker) && h.Machine == string(r.ID):
-			return "proxies have at most an earlier version of it: " + h.Why()
-		case !h.Denied:
-			why = "proxies may lack it: changes of its app are held back"
+		if h.Names(string(r.Location.Region), string(r.Location.Worker), string(r.ID)) {
+			return "some proxies have at most an earlier version of it: " + h.Why()
 		}
 	}
-	return why
+	return ""
 }
 
 // sentence describes one claim among all. m is its machine, and held is from whyHeld.

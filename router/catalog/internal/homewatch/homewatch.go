@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -25,8 +26,6 @@ import (
 )
 
 const (
-	checkEvery  = time.Second           // between two requests for a node's sign of life, and the limit of each
-	searchEvery = 5 * time.Second       // between two searches for a ready node, and the wait for one in each
 	appsEvery   = 50 * time.Millisecond // between two readings of the wanted apps, at least
 	stableAfter = 10 * time.Second      // a stream that lasted this long resets the backoff
 )
@@ -62,7 +61,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		begun := time.Now()
 		nodes := w.Book.DialOrder()
-		l, err := w.pick(ctx, nodes, readyWithin)
+		l, err := w.pick(ctx, nodes, patience.ReadyNode)
 		if err != nil && !w.Lost() && ctx.Err() == nil {
 			w.lost.Store(true)
 			w.Logger.Warn("no node of the home region answers, so changes arrive only through a router", "err", err)
@@ -192,11 +191,11 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 func (w *Watcher) findBetter(ctx context.Context, l *link, ready *atomic.Bool) *link {
 	var searchedAt time.Time
 	silent := false
-	for pause := checkEvery; backoff.Wait(ctx, pause) == nil; {
-		call, cancel := context.WithTimeout(ctx, checkEvery)
+	for pause := patience.NodeCheck; backoff.Wait(ctx, pause) == nil; {
+		call, cancel := context.WithTimeout(ctx, patience.NodeCheck)
 		answers := Answers(call, l.conn)
 		cancel()
-		pause = checkEvery
+		pause = patience.NodeCheck
 		if silent == answers {
 			silent = !answers
 			w.emitSilence(ctx, silent)
@@ -204,12 +203,12 @@ func (w *Watcher) findBetter(ctx context.Context, l *link, ready *atomic.Bool) *
 		others := network.Without(w.Book.DialOrder(), l.address)
 		switch {
 		case !answers:
-			if other, _ := w.pick(ctx, others, readyWithin); other != nil {
+			if other, _ := w.pick(ctx, others, patience.ReadyNode); other != nil {
 				return other
 			}
 			pause = redialEvery
-		case !ready.Load() && time.Since(searchedAt) >= searchEvery:
-			if other, _ := w.pick(ctx, others, searchEvery); other != nil {
+		case !ready.Load() && time.Since(searchedAt) >= patience.NodeSearch:
+			if other, _ := w.pick(ctx, others, patience.NodeSearch); other != nil {
 				if other.ready {
 					return other
 				}

@@ -12,19 +12,12 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-const (
-	dialEvery   = 100 * time.Millisecond // until the next node is dialed too
-	redialEvery = 500 * time.Millisecond
-	openWithin  = 3 * time.Second
-
-	// readyWithin is how long a catalog without a node waits for a ready one, once another has answered.
-	// After a power cut none is ready, and containers start a few seconds after their node.
-	readyWithin = 3 * dialEvery
-)
+const redialEvery = 500 * time.Millisecond
 
 // link is a watch stream whose node has sent its first status.
 type link struct {
@@ -44,12 +37,12 @@ func Answers(ctx context.Context, conn *grpc.ClientConn) bool {
 }
 
 // pick returns a link to the first node that is ready, or else to one that answers. After the first
-// answer, it waits for a ready node no longer than patience. Without addresses it returns neither a link
+// answer, it waits for a ready node no longer than wait. Without addresses it returns neither a link
 // nor an error.
-func (w *Watcher) pick(ctx context.Context, addresses []string, patience time.Duration) (best *link, err error) {
+func (w *Watcher) pick(ctx context.Context, addresses []string, wait time.Duration) (best *link, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// A dead host takes openWithin to fail. Meanwhile a node that has refused may start, so it is dialed again.
+	// A dead host takes patience.NodeOpen to fail. Meanwhile a node that has refused may start, so it is dialed again.
 	redialing, endRedialing := context.WithCancel(ctx)
 	defer endRedialing()
 	var tried atomic.Int64
@@ -58,7 +51,7 @@ func (w *Watcher) pick(ctx context.Context, addresses []string, patience time.Du
 	for i := range addresses {
 		go func() {
 			var l *link
-			if backoff.Wait(ctx, time.Duration(i)*dialEvery) == nil {
+			if backoff.Wait(ctx, time.Duration(i)*patience.NextNode) == nil {
 				l, errs[i] = w.open(ctx, addresses[i])
 			}
 			if tried.Add(1) == int64(len(addresses)) {
@@ -73,7 +66,7 @@ func (w *Watcher) pick(ctx context.Context, addresses []string, patience time.Du
 	for range addresses {
 		l := <-links
 		if l != nil && best == nil {
-			defer time.AfterFunc(patience, cancel).Stop()
+			defer time.AfterFunc(wait, cancel).Stop()
 		}
 		if l != nil && (best == nil || l.ready && !best.ready) {
 			best, l = l, best
@@ -99,7 +92,7 @@ func (w *Watcher) open(ctx context.Context, address string) (*link, error) {
 	}
 	streamCtx, endStream := context.WithCancel(context.WithoutCancel(ctx))
 	l := &link{address: address, conn: conn, cancel: endStream, release: func() {}}
-	ctx, cancel := context.WithTimeout(ctx, openWithin)
+	ctx, cancel := context.WithTimeout(ctx, patience.NodeOpen)
 	defer cancel()
 	keep := context.AfterFunc(ctx, endStream)
 	err = w.greet(streamCtx, l)

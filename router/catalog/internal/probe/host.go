@@ -7,15 +7,12 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
-const (
-	probeEvery = time.Second
-
-	// minFailures is how many probes of a host must fail in a row. They try different ports, because a
-	// firewall may close some.
-	minFailures = 3
-)
+// minFailures is how many probes of a host must fail in a row. They try different ports, because a
+// firewall may close some.
+const minFailures = 3
 
 // hostKey includes the region, so that no region's rows change the findings about another's.
 type hostKey struct {
@@ -81,9 +78,9 @@ func (p *Prober) leaveHost(m *machine) {
 
 // try returns the host's next probe, and sets when the one after it is due.
 func (h *host) try(now time.Duration) Attempt {
-	h.due = now + probeEvery
+	h.due = now + patience.Probe
 	if h.failures < minFailures {
-		h.due = now + probeEvery/time.Duration(len(h.machines)) + 1
+		h.due = now + patience.Probe/time.Duration(len(h.machines)) + 1
 	}
 	m := h.likeliest
 	h.retried = h.failures > 0 && m != nil && !h.retried

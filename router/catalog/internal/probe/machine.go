@@ -8,6 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
 // MaxPorts is how many ports of a machine are tried.
@@ -93,9 +94,9 @@ func (p *Prober) add(app string, t Target) *machine {
 		p.setFinding(m, evidence.Vanished)
 		return m
 	case evidence.Unreachable:
-		p.setUnreachable(m.host, max(m.host.unreachable, evidence.UnreachableAfter))
+		p.setUnreachable(m.host, max(m.host.unreachable, patience.Unreachable))
 	case evidence.Refused:
-		m.refused = evidence.RefusedAfter
+		m.refused = patience.Refused
 	}
 	p.judge(m)
 	return m
@@ -174,7 +175,7 @@ func (p *Prober) Findings() (out []Finding) {
 	for _, machines := range p.apps { // in any order
 		for _, m := range machines { // in any order
 			if m.finding != evidence.None {
-				out = append(out, Finding{m.key, m.app, m.address, m.finding, m.refused >= evidence.RefusedAfter})
+				out = append(out, Finding{m.key, m.app, m.address, m.finding, m.refused >= patience.Refused})
 			}
 		}
 	}

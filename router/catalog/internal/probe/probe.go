@@ -17,9 +17,6 @@ import (
 	"time"
 )
 
-// Timeout is how long the caller waits for a connection. The kernel repeats a lost packet after a second.
-const Timeout = 2 * time.Second
-
 // The budget. It stays below 200 connections a second, even if some start late.
 const (
 	batchEvery = 100 * time.Millisecond

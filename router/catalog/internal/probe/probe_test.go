@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/probe"
 )
 
@@ -58,7 +59,7 @@ func (n *network) run(d time.Duration) {
 			if n.answers(a.Address) {
 				n.Done(a, probe.Open, n.now)
 			} else {
-				n.waiting[n.now+probe.Timeout] = append(n.waiting[n.now+probe.Timeout], a)
+				n.waiting[n.now+patience.ProbeAnswer] = append(n.waiting[n.now+patience.ProbeAnswer], a)
 			}
 		}
 	}

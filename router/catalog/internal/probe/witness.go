@@ -4,27 +4,22 @@ import (
 	"maps"
 	"slices"
 	"time"
-)
 
-const (
-	// witnessEvery is the pause between two attempts to reach a witness, once none has answered for as long.
-	witnessEvery = 500 * time.Millisecond
-	// witnessGap is the longest time without an answer in which the proxy's network counts as working.
-	witnessGap = 2500 * time.Millisecond
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
 // witnesses knows since when the proxy's network has worked.
 type witnesses struct {
-	since, until time.Duration // answers have come in this time, at most witnessGap apart
+	since, until time.Duration // answers have come in this time, at most patience.WitnessGap apart
 	triedAt      time.Duration
 	best         string // the witness that has answered since then; empty if none has
 	turn         int    // counts the attempts that went round the witnesses
 }
 
-func (w *witnesses) dueAt() time.Duration { return max(w.until, w.triedAt) + witnessEvery }
+func (w *witnesses) dueAt() time.Duration { return max(w.until, w.triedAt) + patience.Witness }
 
 func (w *witnesses) answered(a Attempt, now time.Duration) {
-	if now > w.until+witnessGap {
+	if now > w.until+patience.WitnessGap {
 		w.since = now
 	}
 	w.until = max(w.until, now)
