@@ -40,7 +40,7 @@ func AppsOnTrial(ctx context.Context) []string {
 	return apps
 }
 
-// checker runs the checks that the trials ask for. Only drive uses it.
+// checker runs the checks that the trials ask for. Only the driver uses it.
 type checker struct {
 	catalog *Client
 	trials  *trial.Trials
@@ -81,19 +81,20 @@ func (ch *checker) start(ctx context.Context) {
 	if c.cfg.Home != "" && ch.trials.Worked() {
 		ctx = scope.UpTo(ctx, uint64(ch.loaded))
 	}
-	go func() { ch.done <- c.check(context.WithValue(ctx, appsOnTrialKey{}, apps)) }()
+	go func() { ch.done <- check(context.WithValue(ctx, appsOnTrialKey{}, apps), c.cfg) }()
 }
 
-func (c *Client) check(ctx context.Context) trial.Result {
+// check calls Config.Alive.
+func check(ctx context.Context, cfg Config) trial.Result {
 	var reported scope.Result
-	err := c.cfg.Alive(scope.Collect(ctx, &reported))
+	err := cfg.Alive(scope.Collect(ctx, &reported))
 	if err != nil {
 		text := cmp.Or(err.Error(), "no reason given")
 		return trial.Result{Failure: strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?"), Died: reported.Died}
 	}
 	result := trial.Result{Untested: reported.Untested}
-	for _, app := range reported.Refused {
-		result.Refused = append(result.Refused, trial.Topic{Region: c.cfg.Home, App: app})
+	for _, topic := range reported.Refused {
+		result.Refused = append(result.Refused, trial.Topic(topic))
 	}
 	return result
 }

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -21,18 +20,16 @@ import (
 // Client is a catalog. Safe for concurrent use.
 type Client struct {
 	// Set by New, then constant.
-	cfg        Config
-	narrowed   bool // the caller has set Config.Routes without AllApps
-	metrics    *metrics
-	table      *table
-	identity   *identity.Source     // nil if Config.TLS was given
-	revoked    *revocation.Follower // likewise
-	joined     *joinDir             // nil without Config.JoinDir
-	wanted     *wanted
-	file       *statefile.Writer // of the last-good file
-	routesFile *statefile.Writer
-	marksFile  *statefile.Writer
-	reported   chan struct{} // of size 1: report has changed
+	cfg      Config
+	narrowed bool // the caller has set Config.Routes without AllApps
+	metrics  *metrics
+	table    *table
+	identity *identity.Source     // nil if Config.TLS was given
+	revoked  *revocation.Follower // likewise
+	joined   *joinDir             // nil without Config.JoinDir
+	wanted   *wanted
+	files    *files
+	reported chan struct{} // of size 1: report has changed
 
 	pauses atomic.Uint64      // rises when SetChecking changes the state; odd while Config.Alive tests nothing
 	paused chan struct{}      // of size 1: pauses has changed
@@ -87,15 +84,11 @@ func New(cfg Config) (*Client, error) {
 	if source != nil {
 		c.revoked = revocation.Open(revocation.Config{Identity: source, Dir: cfg.Dir, Logger: cfg.Logger})
 	}
-	c.file = &statefile.Writer{Write: func(data []byte) bool {
-		c.journal.sync()
-		return c.stateFile(LastGood).Write(data)
-	}}
-	c.routesFile = &statefile.Writer{Write: writeChanges(c.stateFile(routesFile))}
-	c.marksFile = &statefile.Writer{Write: writeChanges(c.stateFile(marksFile))}
 	c.core.KeepMetadata = cfg.Metadata
-	c.core.Place = c.place()
-	c.core.TryRows(trial.Config{Checks: cfg.Alive != nil && !cfg.NoCanary, Within: cfg.AliveWithin, Random: rand.N[time.Duration]})
+	c.core.Place = cfg.place()
+	c.core.TryRows(trial.Config{Checks: cfg.checks(), Within: cfg.AliveWithin, Random: rand.N[time.Duration]})
+	c.journal = journal{trials: c.core.Trials, logger: cfg.Logger}
+	c.files = newFiles(cfg, c.metrics, c.journal.sync)
 	if cfg.Home != "" {
 		c.openHome(verifyNodes(cfg.HomeTLS, cfg.Home))
 	}
@@ -104,7 +97,9 @@ func New(cfg Config) (*Client, error) {
 	c.err.Store(&ErrConnecting)
 	c.table.stale.Store(c.staleSince.UnixNano())
 	c.openRoutes()
-	c.openProbes()
+	if cfg.ProbeMachines {
+		c.probes = openProbes(c)
+	}
 	if narrowed {
 		c.loadNarrowed()
 	} else {
@@ -156,10 +151,10 @@ func (c *Client) Changed() <-chan struct{} { return *c.changed.Load() }
 
 // install makes the apps that changed visible to Lookup.
 func (c *Client) install() {
-	c.writeJournal()
-	c.stepProbes()
+	c.journal.write()
+	c.probes.step()
 	ready := c.core.Ready()
-	routes := c.core.Routes(time.Now())
+	routes := c.core.Routes.Table(time.Now())
 	ready = c.core.AfterRoutes(ready)
 	rerouted := routes != c.table.routes.Load()
 	c.table.replace(ready, routes)

@@ -12,7 +12,6 @@ import (
 	"github.com/zeebo/xxh3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -26,13 +25,14 @@ const (
 var errRelist = errors.New("the catalog needs the router's lists again")
 
 // Run connects to one router at a time until ctx ends, and then writes the last-good file.
-// It returns nil when ctx ends.
+// It returns nil when ctx ends. Let it return before the process ends: otherwise the rows on trial count as
+// the cause of a death.
 func (c *Client) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if c.identity != nil {
 		g.Go(func() error { return c.identity.Run(ctx) })
 		g.Go(func() error {
-			c.revoked.Run(ctx, c.routers().Current)
+			c.revoked.Run(ctx, c.cfg.routers().Current)
 			return nil
 		})
 	}
@@ -60,7 +60,7 @@ func (c *Client) Run(ctx context.Context) error {
 // follow connects to one router after the other, until ctx ends.
 func (c *Client) follow(ctx context.Context) {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	for addr := range c.routers().Cycle(ctx, c.routerOrder) {
+	for addr := range c.cfg.routers().Cycle(ctx, c.routerOrder) {
 		begun := time.Now()
 		err := errRelist
 		for errors.Is(err, errRelist) {
@@ -76,12 +76,8 @@ func (c *Client) follow(ctx context.Context) {
 	}
 }
 
-func (c *Client) routers() network.Addresses {
-	return network.Addresses(c.cfg.RouterList).Or(c.cfg.Routers)
-}
-
 // routerOrder returns the order in which to try n routers. It differs between proxies, and
-// stays over a restart: an app that waits is tried first on the proxies that got it before.
+// stays over a restart, so a proxy that has died in a trial returns to the router that waits for it.
 func (c *Client) routerOrder(n int) []int {
 	host, _ := os.Hostname() // without it the order is only less even
 	name := c.cfg.Client
@@ -93,7 +89,7 @@ func (c *Client) routerOrder(n int) []int {
 
 // session connects to one router, and serves its stream until that ends.
 func (c *Client) session(ctx context.Context, addr string) error {
-	opening, cancel := c.limitOpening(ctx)
+	opening, cancel := c.cfg.limitOpening(ctx)
 	defer cancel()
 	l, err := c.openLink(opening, addr)
 	if err != nil {
@@ -105,7 +101,7 @@ func (c *Client) session(ctx context.Context, addr string) error {
 	defer helpers.Wait()
 	defer end(nil)
 	if c.cfg.Home != "" {
-		helpers.Go(func() { c.followGateways(running, routerv1.NewRouterServiceClient(l.conn)) })
+		helpers.Go(func() { c.home.followGateways(running, routerv1.NewRouterServiceClient(l.conn)) })
 	}
 	p := newPipe()
 	c.do(ctx, func(d *driver) { d.connect(addr, p, end) })

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
 // Config configures a Client. Most proxies need only the first five fields.
@@ -132,13 +134,18 @@ func (c Config) validate() error {
 	return errors.Join(errs...)
 }
 
+// checks reports whether the catalog tries rows.
+func (c Config) checks() bool { return c.Alive != nil && !c.NoCanary }
+
+func (c Config) routers() network.Addresses { return network.Addresses(c.RouterList).Or(c.Routers) }
+
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.AliveWithin = cmp.Or(c.AliveWithin, defaultAliveWithin)
 	if c.OnHang == nil {
 		c.OnHang = exitAfterHang
 	}
-	c.AllApps = c.AllApps || c.Routes // core.Core.Narrow limits the list
+	c.AllApps = c.AllApps || c.Routes // core.Scope.Narrow limits the list
 	if c.Fleet == "" {
 		c.Fleet = fleetOf(c.TLS)
 	}

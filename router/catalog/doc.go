@@ -16,6 +16,8 @@
 //		"net/http"
 //		"net/http/httputil"
 //		"os"
+//		"os/signal"
+//		"syscall"
 //
 //		"github.com/firebreak-dev/firebreak/router/catalog"
 //	)
@@ -39,16 +41,21 @@
 //		if err != nil {
 //			log.Fatal(err)
 //		}
-//		go func() { log.Fatal(machines.Run(context.Background())) }()
 //		machines.Watch("web")
-//		log.Fatal(http.Serve(listener, &httputil.ReverseProxy{
+//		proxy := &httputil.ReverseProxy{
 //			Rewrite: func(r *httputil.ProxyRequest) {
 //				r.SetXForwarded()
 //				r.Out.URL.Scheme = "http" // or a client could choose
 //			},
 //			Transport:    machines.Transport(),
 //			ErrorHandler: catalog.Refuse,
-//		}))
+//		}
+//		go func() { log.Fatal(http.Serve(listener, proxy)) }()
+//		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+//		defer stop()
+//		if err := machines.Run(ctx); err != nil { // an exit before Run returns counts as a crash
+//			log.Fatal(err)
+//		}
 //	}
 //
 // Join it to the fleet once, with a token from `firebreak token create --role edge --region iad`. Then run it
@@ -62,8 +69,8 @@
 //
 //	JoinDir  the --dir of `firebreak join`, which has the certificate and the routers' addresses
 //	Home     the proxy's region; traffic stays there while half of an app's machines there are healthy
-//	Dir      where the catalog saves its machines, for a start while no router answers
-//	Alive    the proxy's own health check; with it, a change that hangs this proxy is kept from the others
+//	Dir      where the catalog saves its machines, and notes the rows that have killed the proxy
+//	Alive    the proxy's own health check; with it, a row that kills this proxy stays in its region
 //	Logger   gets the reason when no router answers
 //
 // [Config] describes these and the other fields. docs/guides/route.md shows a larger proxy.
@@ -110,22 +117,39 @@
 //   - A machine is removed only when its region reports that, or on the evidence of a probe.
 //     A region that cannot be reached, or answers from old state, never empties an app. So use
 //     an answer even if it is old.
-//   - A machine that has ended, moved or lost its address comes back only by a newer word of its
-//     worker, not from a node or router that is behind.
-//
-// # Canaries
-//
-// A router sends an app's changes to one proxy first, and to the others once that proxy has passed its check.
-// Only a catalog with Config.Alive has a check, and can be such a canary. A check that hangs or fails keeps
-// the change from the other proxies. [AppsOnTrial] tells the check what to test. Give each proxy a certificate
-// of its own, because proxies that share one count as one.
+//   - A node or router that is behind can take traffic away from a machine, but gives none. A machine that has
+//     ended, moved or lost its address comes back only by a later word of its worker, or from a source that
+//     has been ready for 30 s.
 //
 // # The home
 //
-// A catalog with Config.Home takes the home's machines from one of its nodes. A router can delay such a
-// change by a second, and by the time for which a canary checks it. Without a router, changes apply at
-// once, and Direct reports true. The catalog saves them once Config.Alive has passed. A change that the
-// router was holding stays held. If no node of the home is ready, its machines come from the router.
+// A catalog with Config.Home takes the home's machines from a ready node of that region, or else from the
+// router. Either way their changes apply at once: no router delays, holds or denies them. While no router
+// answers, [Client.Direct] reports true.
+//
+// # Trials
+//
+// A machine's row may crash or hang a proxy. So routers send a new or changed row to other regions only after
+// a proxy of its home has survived it. Ends, drains and health never wait.
+//
+// A catalog with Config.Alive tries each such row of its home: it shows the row in Lookup, calls Alive, and calls
+// it again a second later. [AppsOnTrial] tells the check what to test. The catalog then tells every router.
+// It also tries foreign rows whose home has no such proxy. For a trial it watches the app by itself, unless the
+// proxy has a fixed list: it has called Watch or Wait, and never Get or Hold.
+//
+// If the proxy dies in a trial, the catalog starts without those versions of the rows. Ends and all other rows
+// apply. It tries them once more within 10 s. After a second death, they wait until their content changes, or
+// for `firebreak canary release`. A check that hangs for 10 s in a trial is a death too, and the process exits:
+// see Config.OnHang. A check that fails withholds the rows only for a pause, which grows with each failure.
+//
+// So a proxy with Alive needs:
+//
+//   - Config.Dir, or it forgets which rows have killed it.
+//   - A supervisor that starts it again.
+//   - An orderly stop: end the context of [Client.Run], wait until Run returns, and only then close what Alive tests.
+//   - A certificate of its own, because proxies that share one count as one.
+//
+// docs/reference/canary.md has the rules and their limits.
 //
 // # Probes
 //
@@ -154,6 +178,7 @@
 // Its subpackages are not supported:
 //
 //	core       stores what routers and nodes send, and builds each app's endpoints
+//	trial      tries new rows, and withholds those that have killed the proxy
 //	homewatch  watches a node of the home
 //	probe      plans the probes, and keeps their results
 package catalog

@@ -13,7 +13,8 @@ import (
 
 // driver owns the core while Run runs. It passes events to the core, and makes the results visible to Lookup.
 type driver struct {
-	*Client
+	catalog *Client
+	core    *core.Core
 	router  *requester // nil without a stream
 	others  otherRouters
 	checker *checker
@@ -24,6 +25,9 @@ type driver struct {
 
 // do calls fn in the driver's goroutine, and waits for it. It does nothing once ctx has ended.
 func (c *Client) do(ctx context.Context, fn func(*driver)) {
+	if ctx.Err() != nil {
+		return
+	}
 	done := make(chan struct{})
 	call := func(d *driver) {
 		fn(d)
@@ -38,31 +42,33 @@ func (c *Client) do(ctx context.Context, fn func(*driver)) {
 
 // drive runs a driver until ctx ends, and then writes the files.
 func (c *Client) drive(ctx context.Context) {
-	d := &driver{Client: c, checker: newChecker(c), others: otherRouters{catalog: c}, ticker: time.NewTicker(core.TickEvery), said: map[string]string{}}
+	d := &driver{
+		catalog: c, core: c.core, checker: newChecker(c), others: otherRouters{catalog: c},
+		ticker: time.NewTicker(core.TickEvery), said: map[string]string{},
+	}
 	defer d.ticker.Stop()
-	c.beginJournal()
+	c.journal.open(c.cfg.Dir)
+	defer c.journal.close()
 	c.core.Tick(time.Now())
 	d.checker.notePauses()
 	d.run(ctx)
-	d.others.stop()
+	c.core.Trials.Stop()
+	c.journal.write() // at once, because a supervisor may not wait for the rest
 	if c.staleSince.IsZero() {
 		c.setStale(time.Now())
 	}
-	c.core.Trials.Stop()
-	c.writeJournal()
-	c.closeProbes()
-	c.save(c.encode())
-	<-c.file.Idle()
-	<-c.routesFile.Idle()
-	<-c.marksFile.Idle()
-	_ = c.journal.file.Close() // it may be nil
+	c.files.save(c.encode())
+	c.files.wait()
+	c.probes.wait()
+	d.others.wait()
 }
 
 func (d *driver) run(ctx context.Context) {
+	c := d.catalog
 	expire := time.NewTicker(expireEvery)
 	defer expire.Stop()
-	files := saver{timer: time.NewTimer(saveEvery)}
-	renewed := d.identityChanged()
+	saves := saver{timer: time.NewTimer(saveEvery)}
+	renewed := c.identityChanged()
 	for ctx.Err() == nil {
 		r := d.router
 		d.others.update(ctx)
@@ -70,7 +76,7 @@ func (d *driver) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case call := <-d.calls:
+		case call := <-c.calls:
 			call(d)
 		case result := <-d.checker.done:
 			if ctx.Err() != nil { // that may have failed the check
@@ -79,32 +85,32 @@ func (d *driver) run(ctx context.Context) {
 			d.checker.finish(result)
 		case <-d.checker.timer.C:
 			d.checker.tick()
-		case <-d.paused:
+		case <-c.paused:
 			d.checker.notePauses()
 		case stream.takes(r.pending()) <- r.pending():
 			r.queue = nil
 		case <-wantedChanged:
-			r.update(d.wanted.takeChanged())
+			r.update(c.wanted.takeChanged())
 		case <-reported:
 			r.report()
 		case <-renewed:
-			renewed = d.identityChanged()
-			wakeup.Send(d.reported)
+			renewed = c.identityChanged()
+			wakeup.Send(c.reported)
 		case <-expire.C:
 			d.expire()
-		case e := <-d.home.events:
+		case e := <-c.home.events:
 			if d.stepNode(e) {
 				d.pace.hurry(time.Now())
 			}
 		case <-d.ticks():
 			d.core.Tick(time.Now())
-		case result := <-d.probes.results:
-			d.probed(result)
-		case <-d.probes.due():
+		case result := <-c.probes.results:
+			c.probes.finish(result)
+		case <-c.probes.due():
 		case msg := <-stream.messages:
 			d.receive(msg)
-		case <-files.timer.C:
-			files.save(d.Client)
+		case <-saves.timer.C:
+			saves.save(c)
 		case <-d.pace.over:
 			d.pace.over = nil
 		}
@@ -114,14 +120,15 @@ func (d *driver) run(ctx context.Context) {
 
 // settle does what follows from an event.
 func (d *driver) settle(ctx context.Context) {
+	c := d.catalog
 	if d.core.Home.TakeRelist() {
-		wakeup.Send(d.home.restart)
+		wakeup.Send(c.home.restart)
 	}
 	if d.router != nil && d.core.NeedsRestart() {
 		d.router.end(errRelist)
 	}
 	if d.pace.over == nil {
-		d.install()
+		c.install()
 		d.pace.spend(d.core.Work(), time.Now())
 		d.checker.start(ctx)
 		d.router.installed()
@@ -130,30 +137,32 @@ func (d *driver) settle(ctx context.Context) {
 }
 
 func (d *driver) expire() {
+	c := d.catalog
 	d.others.outdated = true
 	if d.router == nil {
 		return
 	}
-	d.wanted.expire(time.Now(), d.hasMachines)
-	d.core.ExpireHomeApps(time.Now())
+	c.wanted.expire(time.Now(), c.hasMachines)
+	d.core.Scope.ExpireHomeApps(time.Now())
 	d.router.tick()
 }
 
 // connect must be called when a router has accepted a stream. end ends it.
 func (d *driver) connect(addr string, p pipe, end func(error)) {
 	d.core.Connected()
-	d.router = newRequester(d.Client, addr, p, end)
+	d.router = newRequester(d.catalog, addr, p, end)
 }
 
 // lose must be called when a router's stream has ended, or could not be opened.
 func (d *driver) lose(addr string, err error) {
-	if d.staleSince.IsZero() { // it was connected
+	c := d.catalog
+	if c.staleSince.IsZero() { // it was connected
 		clear(d.said)
-		d.setStale(time.Now())
+		c.setStale(time.Now())
 	}
 	if d.router != nil || len(d.said) == 0 { // further failures tell the core nothing
 		d.core.Lost(time.Now())
-		d.install()
+		c.install()
 	}
 	d.router.close()
 	d.router = nil
@@ -161,26 +170,27 @@ func (d *driver) lose(addr string, err error) {
 		return
 	}
 	d.others.follow("")
-	d.metrics.failovers.Inc()
-	d.setErr(fmt.Errorf("router %s: %w", addr, err))
+	c.metrics.failovers.Inc()
+	c.setErr(fmt.Errorf("router %s: %w", addr, err))
 	if text := err.Error(); d.said[addr] != text {
 		d.said[addr] = text
-		d.cfg.Logger.Warn("lost the connection to a router", "peer", addr, "err", err)
+		c.cfg.Logger.Warn("lost the connection to a router", "peer", addr, "err", err)
 	}
 }
 
 // receive processes a message of the router, and those that wait behind it.
 func (d *driver) receive(first *routerv1.WatchResponse) {
+	c := d.catalog
 	r := d.router
-	if !d.staleSince.IsZero() {
-		d.setErr(nil)
-		d.setStale(time.Time{})
-		d.answered = true
+	if !c.staleSince.IsZero() {
+		c.setErr(nil)
+		c.setStale(time.Time{})
+		c.answered = true
 		d.others.follow(r.address)
-		d.cfg.Logger.Info("receiving machines from a router", "client", d.cfg.Client)
+		c.cfg.Logger.Info("receiving machines from a router", "client", c.cfg.Client)
 	}
 	err := r.stream.drain(first, func(msg *routerv1.WatchResponse, now time.Time) {
-		d.metrics.messages.Inc()
+		c.metrics.messages.Inc()
 		switch {
 		case r.asker != nil && r.asker.Step(msg), r.stepRoutes(msg):
 		case msg.GetOtherRouters() != nil:
@@ -189,7 +199,7 @@ func (d *driver) receive(first *routerv1.WatchResponse) {
 			d.core.Step(msg, now)
 		}
 		if msg.GetRegionList() != nil {
-			wakeup.Send(d.home.relist)
+			wakeup.Send(c.home.relist)
 		}
 	})
 	if err != nil {

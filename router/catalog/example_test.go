@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -31,14 +33,19 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	go func() { log.Fatal(machines.Run(context.Background())) }()
 	machines.Watch("web")
-	log.Fatal(http.Serve(listener, &httputil.ReverseProxy{
+	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetXForwarded()
 			r.Out.URL.Scheme = "http" // or a client could choose
 		},
 		Transport:    machines.Transport(),
 		ErrorHandler: catalog.Refuse,
-	}))
+	}
+	go func() { log.Fatal(http.Serve(listener, proxy)) }()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := machines.Run(ctx); err != nil { // an exit before Run returns counts as a crash
+		log.Fatal(err)
+	}
 }

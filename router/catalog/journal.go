@@ -1,13 +1,12 @@
 package catalog
 
 import (
-	"errors"
-	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/router/catalog/trial"
 )
 
 // journalFile is in Config.Dir. It says which rows are on trial, and which have killed the proxy.
@@ -16,63 +15,61 @@ const journalFile = "catalog.trials"
 // journal writes that file. A row may kill the process at once, so the writes are not left to another
 // goroutine. They do not wait for the disk.
 type journal struct {
+	trials  *trial.Trials
+	logger  *slog.Logger
 	file    *os.File // nil if there is none
 	failing bool
 }
 
-// openJournal withholds the rows that killed the last run. Call it after the last-good file is loaded.
-func (c *Client) openJournal() {
-	path := filepath.Join(c.cfg.Dir, journalFile)
-	data, err := statefile.Read(path, maxFileBytes)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		c.cfg.Logger.Error("cannot read which rows have killed this proxy: trying them again", "path", path, "err", err)
+// load withholds the rows that killed the last run. Call it after the last-good file is loaded.
+func (j *journal) load(data []byte) error {
+	if withheld := j.trials.Load(data, time.Now()); withheld > 0 {
+		j.logger.Warn("starting without the rows that were on trial when this proxy died: see 'firebreak canary list'", "rows", withheld)
 	}
-	if withheld := c.core.Trials.Load(data, time.Now()); withheld > 0 {
-		c.cfg.Logger.Warn("starting without the rows that were on trial when this proxy died: see 'firebreak canary list'", "rows", withheld)
-	}
+	return nil
 }
 
-// beginJournal opens the file for this run.
-func (c *Client) beginJournal() {
-	if c.cfg.Dir == "" || !c.core.Trials.Checks() {
+// open opens the file for this run. Its first write replaces the content.
+func (j *journal) open(dir string) {
+	if dir == "" || !j.trials.Checks() {
 		return
 	}
-	err := os.MkdirAll(c.cfg.Dir, 0o700)
+	j.trials.RewriteJournal()
+	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
-		c.journal.file, err = os.OpenFile(filepath.Join(c.cfg.Dir, journalFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		j.file, err = os.OpenFile(filepath.Join(dir, journalFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	}
-	c.noteJournal(err)
+	j.note(err)
 }
 
-// writeJournal must be called before Lookup shows a change.
-func (c *Client) writeJournal() {
-	f := c.journal.file
-	if f == nil {
-		c.core.Trials.RewriteJournal() // so it keeps no records
+// write must be called before Lookup shows a change.
+func (j *journal) write() {
+	if j.file == nil {
+		j.trials.RewriteJournal() // so it keeps no records
 		return
 	}
-	data, replace := c.core.Trials.TakeJournal()
+	data, replace := j.trials.TakeJournal()
 	if len(data) == 0 {
 		return
 	}
 	var err error
 	if replace {
-		err = f.Truncate(0)
+		err = j.file.Truncate(0)
 	}
 	if err == nil {
-		_, err = f.Write(data)
+		_, err = j.file.Write(data)
 	}
-	c.noteJournal(err)
+	j.note(err)
 }
 
-func (c *Client) noteJournal(err error) {
+func (j *journal) note(err error) {
 	if err != nil {
-		c.core.Trials.RewriteJournal()
+		j.trials.RewriteJournal()
 	}
-	if err != nil && !c.journal.failing {
-		c.cfg.Logger.Error("cannot note which rows are on trial, so a row that kills this proxy will do so again", "err", err)
+	if err != nil && !j.failing {
+		j.logger.Error("cannot note which rows are on trial, so a row that kills this proxy will do so again", "err", err)
 	}
-	c.journal.failing = err != nil
+	j.failing = err != nil
 }
 
 // sync must be called before the last-good file is written, which may have rows on trial. Safe for concurrent use.
@@ -81,3 +78,5 @@ func (j *journal) sync() {
 		_ = j.file.Sync() // the write of the last-good file reports a broken disk
 	}
 }
+
+func (j *journal) close() { _ = j.file.Close() } // it may be nil

@@ -2,8 +2,10 @@ package catalog
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 	"time"
 
@@ -22,45 +24,100 @@ const (
 	maxFileBytes = 2 << 30
 )
 
+// files reads and writes the files in Config.Dir. Only New and the driver use it.
+type files struct {
+	dir     string // empty for none
+	logger  *slog.Logger
+	metrics *metrics
+
+	lastGood, routes, marks *statefile.Writer
+}
+
+// newFiles returns files that call beforeLastGood before each write of that file, in another goroutine.
+func newFiles(cfg Config, m *metrics, beforeLastGood func()) *files {
+	f := &files{dir: cfg.Dir, logger: cfg.Logger, metrics: m}
+	f.lastGood = &statefile.Writer{Write: func(data []byte) bool {
+		beforeLastGood()
+		return f.write(LastGood, data)
+	}}
+	f.routes = f.changeWriter(routesFile)
+	f.marks = f.changeWriter(marksFile)
+	return f
+}
+
+// read passes a file to load, if it exists. If the file cannot be used, read logs the problem and leaves
+// the file until the next save replaces it.
+func (f *files) read(name string, load func([]byte) error, level slog.Level, problem string) {
+	if f.dir == "" {
+		return
+	}
+	path := filepath.Join(f.dir, name)
+	data, err := statefile.Read(path, maxFileBytes)
+	if err == nil {
+		err = load(data)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		f.logger.Log(context.Background(), level, problem, "path", path, "err", err)
+	}
+}
+
+func (f *files) write(name string, data []byte) bool {
+	path := filepath.Join(f.dir, name)
+	return statefile.File{Path: path, Report: func(err error) {
+		if err != nil {
+			f.metrics.saves.WithLabelValues("failed").Inc()
+			f.logger.Error("cannot write the last-good file (routes saved for the next start)", "path", path, "err", err)
+			return
+		}
+		f.metrics.saves.WithLabelValues("ok").Inc()
+	}}.Write(data)
+}
+
+// changeWriter returns a writer of a file that skips the content which it has last written without an error.
+func (f *files) changeWriter(name string) *statefile.Writer {
+	var written []byte
+	return &statefile.Writer{Write: func(data []byte) bool {
+		if !bytes.Equal(data, written) && !f.write(name, data) {
+			return false
+		}
+		written = data
+		return true
+	}}
+}
+
+func (f *files) save(data content) {
+	f.marks.Offer(data.marks)
+	f.routes.Offer(data.routes)
+	f.lastGood.Offer(data.machines)
+}
+
+// wait returns once every save has ended.
+func (f *files) wait() {
+	<-f.lastGood.Idle()
+	<-f.routes.Idle()
+	<-f.marks.Idle()
+}
+
 // load reads the files in Config.Dir, and shows their machines.
 func (c *Client) load() {
 	if c.cfg.Dir == "" {
 		return
 	}
-	c.loadMarks()
-	c.loadLastGood()
-	c.openJournal()
+	c.files.read(marksFile, c.core.LoadMarks, slog.LevelWarn, "cannot read which machines have ended or moved: starting without that")
+	c.files.read(LastGood, c.loadLastGood, slog.LevelError, "cannot use the last-good file (saved routes): starting without it")
+	c.files.read(journalFile, c.journal.load, slog.LevelError, "cannot read which rows have killed this proxy: trying them again")
 	c.install()
 }
 
-// loadLastGood reads the last-good file. If the file cannot be used, it logs the reason and leaves
-// the file until the next save replaces it.
-func (c *Client) loadLastGood() {
+func (c *Client) loadLastGood(data []byte) error {
+	current, err := c.core.Load(data, c.cfg.Fleet, time.Now())
+	if err != nil {
+		return err
+	}
+	c.setStale(current)
 	path := filepath.Join(c.cfg.Dir, LastGood)
-	data, err := statefile.Read(path, maxFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	if err == nil {
-		var current time.Time
-		if current, err = c.core.Load(data, c.cfg.Fleet, time.Now()); err == nil {
-			c.setStale(current)
-			c.cfg.Logger.Info("starting from the last-good file (saved routes)", "path", path, "age", time.Since(current), "apps", len(c.core.Apps()))
-			return
-		}
-	}
-	c.cfg.Logger.Error("cannot use the last-good file (saved routes): starting without it", "path", path, "err", err)
-}
-
-func (c *Client) loadMarks() {
-	path := filepath.Join(c.cfg.Dir, marksFile)
-	data, err := statefile.Read(path, maxFileBytes)
-	if err == nil {
-		err = c.core.LoadMarks(data)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		c.cfg.Logger.Warn("cannot read which machines have ended or moved: starting without that", "path", path, "err", err)
-	}
+	c.cfg.Logger.Info("starting from the last-good file (saved routes)", "path", path, "age", time.Since(current), "apps", len(c.core.Apps()))
+	return nil
 }
 
 // content is what a catalog saves. A nil field is not written.
@@ -68,7 +125,7 @@ type content struct{ machines, routes, marks []byte }
 
 func (c content) size() int { return len(c.machines) + len(c.routes) + len(c.marks) }
 
-// saver decides when the files are written. Only drive uses it.
+// saver decides when the files are written. Only the driver uses it.
 type saver struct {
 	timer      *time.Timer
 	saved      Cursor    // the changes that the last save has
@@ -87,51 +144,20 @@ func (s *saver) save(c *Client) {
 	s.saved = c.changes.last()
 	s.freshUntil = time.Now().Add(size * time.Second / idleSaveRate)
 	s.timer.Reset(max(statefile.Pause(saveEvery, time.Since(begun)), size*time.Second/statefile.LargeRate))
-	c.save(data)
-}
-
-func (c *Client) save(data content) {
-	c.marksFile.Offer(data.marks)
-	c.routesFile.Offer(data.routes)
-	c.file.Offer(data.machines)
+	c.files.save(data)
 }
 
 func (c *Client) encode() content {
 	if c.cfg.Dir == "" || !c.answered {
 		return content{} // there is no directory, or the file on disk is better than what is known
 	}
-	c.writeJournal()
+	c.journal.write()
 	current := c.staleSince
 	if current.IsZero() {
 		current = time.Now()
 	}
 	return content{
-		machines: c.core.Append(nil, c.cfg.Fleet, current), routes: c.core.EncodeRoutes(c.cfg.Fleet),
+		machines: c.core.Append(nil, c.cfg.Fleet, current), routes: c.core.Routes.Encode(c.cfg.Fleet),
 		marks: c.core.EncodeMarks(),
-	}
-}
-
-// stateFile returns a file in Config.Dir.
-func (c *Client) stateFile(name string) statefile.File {
-	path := filepath.Join(c.cfg.Dir, name)
-	return statefile.File{Path: path, Report: func(err error) {
-		if err != nil {
-			c.metrics.saves.WithLabelValues("failed").Inc()
-			c.cfg.Logger.Error("cannot write the last-good file (routes saved for the next start)", "path", path, "err", err)
-			return
-		}
-		c.metrics.saves.WithLabelValues("ok").Inc()
-	}}
-}
-
-// writeChanges returns f.Write, which skips the content that it has last written without an error.
-func writeChanges(f statefile.File) func([]byte) bool {
-	var written []byte
-	return func(data []byte) bool {
-		if !bytes.Equal(data, written) && !f.Write(data) {
-			return false
-		}
-		written = data
-		return true
 	}
 }

@@ -32,8 +32,10 @@ type otherRouters struct {
 
 // trialStream is the connection to one other router.
 type trialStream struct {
+	catalog  *Client
+	address  string
 	stop     func()
-	asker    *trial.Asker                  // nil while it is not connected
+	asker    *trial.Asker                  // nil while it is not connected; only the driver uses it
 	requests chan []*routerv1.WatchRequest // of size 1
 }
 
@@ -50,7 +52,7 @@ func (o *otherRouters) learn(addresses []string) {
 
 // update opens and ends streams, and gives each the answers that it can take now.
 func (o *otherRouters) update(ctx context.Context) {
-	if o.outdated && o.begun && o.catalog.cfg.Home != "" && o.catalog.core.Trials.Checks() {
+	if o.outdated && o.begun && o.catalog.cfg.Home != "" && o.catalog.cfg.checks() {
 		o.connect(ctx)
 	}
 	o.outdated = false
@@ -65,7 +67,7 @@ func (o *otherRouters) update(ctx context.Context) {
 }
 
 func (o *otherRouters) connect(ctx context.Context) {
-	all := network.Distinct(o.catalog.routers().Current(), o.learned)
+	all := network.Distinct(o.catalog.cfg.routers().Current(), o.learned)
 	wanted := network.Without(all, o.followed)
 	if len(all) == 1 {
 		wanted = nil // the catalog will follow it
@@ -75,8 +77,8 @@ func (o *otherRouters) connect(ctx context.Context) {
 		s := o.streams[address]
 		if s == nil {
 			running, stop := context.WithCancel(ctx)
-			s = &trialStream{stop: stop, requests: make(chan []*routerv1.WatchRequest, 1)}
-			o.running.Go(func() { o.catalog.answerRouter(running, address, s) })
+			s = &trialStream{catalog: o.catalog, address: address, stop: stop, requests: make(chan []*routerv1.WatchRequest, 1)}
+			o.running.Go(func() { s.run(running) })
 		}
 		streams[address] = s
 	}
@@ -89,8 +91,16 @@ func (o *otherRouters) connect(ctx context.Context) {
 	o.streams = streams
 }
 
-// stop waits for the streams, whose context must have ended.
-func (o *otherRouters) stop() { o.running.Wait() }
+// wait waits for the streams, whose context must have ended.
+func (o *otherRouters) wait() { o.running.Wait() }
+
+// connect queues the hello. Like disconnect, it runs in the driver.
+func (s *trialStream) connect() {
+	c := s.catalog
+	hello := &routerv1.WatchHello{Client: c.cfg.Client, Home: c.cfg.Home, OnlyTrials: true}
+	s.asker, hello.Check = c.core.Trials.NewAsker(c.watchForTrial)
+	s.requests <- []*routerv1.WatchRequest{{Part: &routerv1.WatchRequest_Hello{Hello: hello}}}
+}
 
 func (s *trialStream) disconnect() {
 	if s.asker != nil {
@@ -103,14 +113,14 @@ func (s *trialStream) disconnect() {
 	}
 }
 
-// answerRouter keeps a trialStream connected until ctx ends.
-func (c *Client) answerRouter(ctx context.Context, address string, s *trialStream) {
+// run keeps the stream connected until ctx ends.
+func (s *trialStream) run(ctx context.Context) {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	for {
 		begun := time.Now()
-		err := c.answerOnce(ctx, address, s)
-		c.cfg.Logger.Debug("the stream for another router's trials has ended", "peer", address, "err", err)
-		c.do(ctx, func(*driver) { s.disconnect() })
+		err := s.session(ctx)
+		s.catalog.cfg.Logger.Debug("the stream for another router's trials has ended", "peer", s.address, "err", err)
+		s.catalog.do(ctx, func(*driver) { s.disconnect() })
 		if time.Since(begun) > stableSession {
 			wait.Reset()
 		}
@@ -120,10 +130,11 @@ func (c *Client) answerRouter(ctx context.Context, address string, s *trialStrea
 	}
 }
 
-func (c *Client) answerOnce(ctx context.Context, address string, s *trialStream) error {
-	opening, cancel := c.limitOpening(ctx)
+func (s *trialStream) session(ctx context.Context) error {
+	c := s.catalog
+	opening, cancel := c.cfg.limitOpening(ctx)
 	defer cancel()
-	l, err := c.openLink(opening, address)
+	l, err := c.openLink(opening, s.address)
 	if err != nil {
 		return err
 	}
@@ -132,26 +143,11 @@ func (c *Client) answerOnce(ctx context.Context, address string, s *trialStream)
 	g, running := errgroup.WithContext(ctx)
 	g.Go(func() error { return l.run(running, p, func() bool { return ctx.Err() != nil }) })
 	c.do(ctx, func(*driver) {
-		if ctx.Err() == nil {
-			hello := &routerv1.WatchHello{Client: c.cfg.Client, Home: c.cfg.Home, OnlyTrials: true}
-			s.asker, hello.Check = c.core.Trials.NewAsker(c.watchForTrial)
-			s.requests <- []*routerv1.WatchRequest{{Part: &routerv1.WatchRequest_Hello{Hello: hello}}}
+		if ctx.Err() == nil { // the driver may have stopped this stream meanwhile
+			s.connect()
 		}
 	})
-	g.Go(func() error {
-		for {
-			select {
-			case <-running.Done():
-				return nil
-			case msg := <-p.messages:
-				c.do(running, func(*driver) {
-					if s.asker != nil {
-						s.asker.Step(msg)
-					}
-				})
-			}
-		}
-	})
+	g.Go(func() error { return s.receive(running, p) })
 	for {
 		select {
 		case <-running.Done():
@@ -164,4 +160,22 @@ func (c *Client) answerOnce(ctx context.Context, address string, s *trialStream)
 			c.do(running, func(*driver) {}) // it may have more by now
 		}
 	}
+}
+
+// receive passes the router's messages to the driver until ctx ends, or one is malformed.
+func (s *trialStream) receive(ctx context.Context, p pipe) (err error) {
+	step := func(msg *routerv1.WatchResponse, _ time.Time) {
+		if s.asker != nil {
+			s.asker.Step(msg)
+		}
+	}
+	for err == nil {
+		select {
+		case <-ctx.Done():
+			return nil
+		case msg := <-p.messages:
+			s.catalog.do(ctx, func(*driver) { err = p.drain(msg, step) })
+		}
+	}
+	return err
 }

@@ -24,14 +24,14 @@ func (c Config) validateHome() error {
 
 // place returns where the proxy runs. If it reaches all routers on loopback, the whole fleet counts
 // as running on its host, as in `firebreak dev`.
-func (c *Client) place() endpoint.Place {
-	p := endpoint.Place{Home: c.cfg.Home, Failover: slices.Clone(c.cfg.Failover), Locality: strings.ToValidUTF8(c.cfg.Locality, "")}
+func (c Config) place() endpoint.Place {
+	p := endpoint.Place{Home: c.Home, Failover: slices.Clone(c.Failover), Locality: strings.ToValidUTF8(c.Locality, "")}
 	if p.Home == "" {
 		return p
 	}
 	host, _ := os.Hostname() // without it, the proxy's own name still counts
 	host, _, _ = strings.Cut(strings.ToValidUTF8(host, ""), ".")
-	p.Hosts = slices.Compact([]string{host, c.cfg.Client})
+	p.Hosts = slices.Compact([]string{host, c.Client})
 	routers, _ := c.routers()()
 	p.OneHost = len(routers) > 0 && !slices.ContainsFunc(routers, isRemote)
 	return p

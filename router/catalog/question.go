@@ -20,6 +20,9 @@ const maxReason = 256
 
 // answer answers a question of `firebreak wait`, which a node of the home has passed on.
 func (c *Client) answer(ctx context.Context, q *regionv1.EdgeQuestion) *regionv1.EdgeAnswer {
+	if c.cfg.checks() && !q.GetGone() {
+		c.watchForTrial(q.GetApp()) // the router's question about the same machine may come later
+	}
 	if !c.cfg.AllApps && !c.wanted.has(q.GetApp()) {
 		return &regionv1.EdgeAnswer{Unconcerned: true}
 	}

@@ -34,7 +34,7 @@ func newRequester(c *Client, address string, stream pipe, end func(error)) *requ
 	r := &requester{catalog: c, address: address, stream: stream, end: end, toRemove: map[string]struct{}{}, forgotten: [2]map[string]struct{}{{}, {}}}
 	apps, unwanted := c.wanted.takeAll()
 	if c.cfg.AllApps {
-		known := slices.Concat(c.core.Apps(), c.core.HomeApps())
+		known := slices.Concat(c.core.Apps(), c.core.Scope.HomeApps())
 		slices.Sort(known)
 		unwanted = slices.DeleteFunc(slices.Compact(known), func(app string) bool { _, found := slices.BinarySearch(apps, app); return found })
 	} else {
@@ -93,7 +93,7 @@ func (r *requester) pending() []*routerv1.WatchRequest {
 }
 
 func (r *requester) add(app string) {
-	r.catalog.core.Reconsider(app)
+	r.catalog.core.Scope.Reconsider(app)
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
 }
 
@@ -160,7 +160,7 @@ func (r *requester) tick() {
 
 func (r *requester) tryRemove(app string) {
 	c := r.catalog
-	c.core.Reconsider(app)
+	c.core.Scope.Reconsider(app)
 	if c.cfg.AllApps && c.keeps(app) {
 		return
 	}

@@ -1,14 +1,11 @@
 package catalog
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
+	"log/slog"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 )
 
 // routesFile is the name of the file in Config.Dir that says which app has each route.
@@ -79,19 +76,12 @@ func (c Config) validateMaxForeignRoutes() error {
 
 // openRoutes prepares the core for routes, and reads their history.
 func (c *Client) openRoutes() {
-	c.table.routes.Store(c.core.Routes(time.Now()))
+	c.table.routes.Store(c.core.Routes.Table(time.Now()))
 	c.core.KeepRoutes = c.cfg.Routes
 	c.core.MaxForeign = c.cfg.MaxForeignRoutes
 	c.core.Domains, _ = c.cfg.domains() // they are validated
-	if !c.cfg.Routes || c.cfg.Dir == "" {
-		return
-	}
-	path := filepath.Join(c.cfg.Dir, routesFile)
-	data, err := statefile.Read(path, maxFileBytes)
-	if err == nil {
-		err = c.core.LoadRoutes(data, c.cfg.Fleet)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		c.cfg.Logger.Error("cannot use the history of routes: deciding them anew", "path", path, "err", err)
+	if c.cfg.Routes {
+		load := func(data []byte) error { return c.core.Routes.Load(data, c.cfg.Fleet) }
+		c.files.read(routesFile, load, slog.LevelError, "cannot use the history of routes: deciding them anew")
 	}
 }

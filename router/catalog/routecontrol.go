@@ -13,7 +13,7 @@ func (r *requester) stepRoutes(msg *routerv1.WatchResponse) bool {
 	switch e := msg.GetEvent().(type) {
 	case *routerv1.WatchResponse_RouteDecisions:
 		core := r.catalog.core
-		core.SetDecisions(decision.Merge(core.Decisions(), decision.Decode(e.RouteDecisions), time.Now()))
+		core.Routes.SetDecisions(decision.Merge(core.Routes.Decisions(), decision.Decode(e.RouteDecisions), time.Now()))
 	case *routerv1.WatchResponse_RouteQuery:
 		r.routeQuery = e.RouteQuery
 	default:
@@ -31,7 +31,7 @@ func (r *requester) answerRoutes() {
 	table := routewire.Encode(c.table.routes.Load(), r.routeQuery)
 	table.Home = c.cfg.Home
 	table.Domains = c.core.Domains
-	table.Starting = !c.core.RoutesStarted()
+	table.Starting = !c.core.Routes.Started()
 	r.routeQuery = nil
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_RouteTable{RouteTable: table}})
 }
@@ -53,7 +53,7 @@ func (r *requester) addExposed(report *routerv1.EdgeReport) {
 	}
 	if set := c.report.Load(); set != r.exposed.asOf {
 		r.exposed.asOf = set
-		r.exposed.first, r.exposed.count = c.core.Unrouted(maxExposed)
+		r.exposed.first, r.exposed.count = c.core.Routes.Unrouted(maxExposed)
 	}
 	report.ExposedApps = r.exposed.first
 	report.ExposedCount = r.exposed.count

@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"log"
 	"log/slog"
@@ -12,12 +13,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
+
+// drainTime is how long a stop waits for open requests.
+const drainTime = 3 * time.Second
 
 func main() {
 	listen := flag.String("listen", "127.0.0.1:8080", "address to listen on")
@@ -45,11 +53,33 @@ func main() {
 	}
 	p.handler = p.forward(c)
 	go p.follow(context.Background(), c)
-	go func() { log.Fatal(c.Run(context.Background())) }()
 	for _, app := range list(*apps) {
 		c.Watch(app)
 	}
-	log.Fatal(http.Serve(listener, p.handler))
+	if err := run(c, listener, p.handler); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// run serves until SIGTERM or SIGINT. It stops the catalog first: a check that failed at a closed listener, or
+// an exit before Run has returned, would be blamed on the rows on trial.
+func run(c *catalog.Client, listener net.Listener, handler http.Handler) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	server := &http.Server{Handler: handler}
+	go func() {
+		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+			log.Fatal(err)
+		}
+	}()
+	if err := c.Run(ctx); err != nil {
+		return err
+	}
+	stop() // a second signal ends the process
+	draining, cancel := context.WithTimeout(context.Background(), drainTime)
+	defer cancel()
+	_ = server.Shutdown(draining) // the exit cuts off the requests that are left
+	return nil
 }
 
 // list splits the value of a flag at its commas.
