@@ -142,12 +142,6 @@ func compare(k kind, with, without *log) (Row, error) {
 	if row.Differed > 0 {
 		return row, fmt.Errorf("%w: %d of %d records differ so far; the first is\n%s", ErrLeak, row.Differed, row.Compared, firstDifference(with.outside, without.outside))
 	}
-	if err := row.compareTopics(with, without); err != nil {
-		return row, fmt.Errorf("%w: %w", ErrLeak, err)
-	}
-	if err := row.compareHomes(with, without); err != nil {
-		return row, fmt.Errorf("%w: %w", ErrLeak, err)
-	}
 	if err := checkEvidence(k, row, with, without); err != nil {
 		return row, fmt.Errorf("%w: %w", ErrNoEvidence, err)
 	}
@@ -165,9 +159,6 @@ func checkEvidence(k kind, row Row, with, without *log) error {
 		if row.Measures[m] <= 0 {
 			errs = append(errs, fmt.Errorf("%q is %d with the event and %d without it", m, with.measures[m], without.measures[m]))
 		}
-	}
-	if !with.hasTopicAfter(latestEvent) {
-		errs = append(errs, fmt.Errorf("no change of %s has passed a router with canaries after the event", observed))
 	}
 	if with.homes.keptOutAt < latestEvent {
 		errs = append(errs, fmt.Errorf("no healthy pool in %s has left out a machine of %s after the event", observed, faulted))

@@ -46,10 +46,10 @@ var caughtBy = map[Mutant]struct {
 	trustsNamedRegion: {"forged-claims", atGlobal},
 	foreignClaimHides: {"forged-claims", atWatches},
 	watchesEverything: {"deadlock", ""},
-	reconnectsAll:     {"region-dies", atCanaryRouters},
-	hangHoldsAll:      {"deadlock", atCanaries},
+	reconnectsAll:     {"region-dies", ""},
+	hangHoldsAll:      {"deadlock", ""},
 	losesHome:         {"poison-row", atHomes},
-	ignoresHomes:      {"deadlock", atHomes},
+	ignoresHomes:      {"deadlock", ""},
 }
 
 func TestLeaksAreCaught(t *testing.T) {
@@ -99,8 +99,6 @@ func TestEmptyStreamsAreNoEvidence(t *testing.T) {
 	with, without := newLog(func() time.Duration { return latestEvent }), newLog(nil)
 	with.inside = 1
 	with.homes.keptOutAt = latestEvent
-	late := record{at: latestEvent}
-	with.topics[topic{}] = &history{exchanges: []exchange{{record: late}}, routes: map[string][]record{"m": {late}}}
 	for _, s := range streams {
 		if err := checkEvidence(kind{}, Row{}, with, without); err == nil {
 			t.Errorf("the stream %q is empty, and the runs count", s)
@@ -113,24 +111,6 @@ func TestEmptyStreamsAreNoEvidence(t *testing.T) {
 	with.homes.keptOutAt = 0
 	if err := checkEvidence(kind{}, Row{}, with, without); err == nil {
 		t.Error("no pool has left out a foreign machine, and the runs count")
-	}
-	with.homes.keptOutAt = latestEvent
-	clear(with.topics)
-	if err := checkEvidence(kind{}, Row{}, with, without); err == nil {
-		t.Error("nothing has passed the canaries, and the runs count")
-	}
-}
-
-func TestOnlyTheEarliestDifferenceCanBeAnAllowedOne(t *testing.T) {
-	allowed := []exchange{{record: record{at: 2, what: "ends its watch"}, mayDiffer: true}}
-	for at, leaks := range map[time.Duration]bool{1: true, 3: false} {
-		other := []exchange{{record: record{at: at, what: "receives"}}}
-		for _, runs := range [][2][]exchange{{allowed, other}, {other, allowed}} {
-			until, err := new(Row).compareExchanges(runs[0], runs[1], 10)
-			if (err != nil) != leaks || !leaks && until != 2 {
-				t.Errorf("another message at %v: equal until %v, %v", at, until, err)
-			}
-		}
 	}
 }
 
@@ -169,22 +149,14 @@ func TestForeignRowWithTheSameAddressChangesNoPoolAtHome(t *testing.T) {
 	if len(differing(with.outside, without.outside)) == 0 {
 		t.Error("no endpoint was replaced at a proxy without a home")
 	}
-	var row Row
-	if err := errors.Join(firstBreach(with, without), row.compareHomes(with, without)); err != nil || row.Pools == 0 {
-		t.Errorf("compared %d pools: %v", row.Pools, err)
+	elsewhere := func(r record) bool { return r.stream != atHomes }
+	a := slices.DeleteFunc(with.outside, elsewhere)
+	b := slices.DeleteFunc(without.outside, elsewhere)
+	if len(differing(a, b)) > 0 {
+		t.Error(firstDifference(a, b))
 	}
-}
-
-func TestAPoolAtHomeMayDifferOnlyBriefly(t *testing.T) {
-	changesAt := func(at time.Duration) *log {
-		l := newLog(func() time.Duration { return usualEnd })
-		l.homes.pools["web"] = []record{{data: "old"}, {at: at, data: "new"}}
-		return l
-	}
-	for lag, leaks := range map[time.Duration]bool{maxLagAtHome: false, maxLagAtHome + ms: true} {
-		if err := new(Row).compareHomes(changesAt(time.Second+lag), changesAt(time.Second)); (err != nil) != leaks {
-			t.Errorf("a change is %v late: got %v", lag, err)
-		}
+	if err := firstBreach(with, without); err != nil || with.homes.pools == 0 {
+		t.Errorf("compared %d pools: %v", with.homes.pools, err)
 	}
 }
 

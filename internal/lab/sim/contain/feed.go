@@ -13,7 +13,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
-	"github.com/firebreak-dev/firebreak/router/watch/position"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // unreadyPatience is how long a router stays with a gateway that is not ready.
@@ -79,7 +79,7 @@ func (f *feed) connect(core *watch.Region) {
 	s := &gatewayWatch{gateway: g, interests: map[uint64]*interest{}, session: w.Net.Session(f.router.name, string(g.Name), life, g.Life, "watch")}
 	s.deliver = func(messages []*regionv1.WatchResponse) {
 		cost := len(messages)
-		if f.router.useCanaries {
+		if f.router.forEdges {
 			cost = 1 // the number of messages may differ
 		}
 		w.serve(f.router.name, f.region, cost, func() {
@@ -89,7 +89,7 @@ func (f *feed) connect(core *watch.Region) {
 		})
 	}
 	f.stream, f.life, f.liveAt = s, life, w.Now()
-	core.Connected(position.GatewayHash(fleet.Worker(g.Name)), w.Instant())
+	core.Connected()
 	s.session.Send(false, s.look)
 	f.unsent = nil
 	f.sendPacket()
@@ -101,12 +101,10 @@ func (f *feed) receive(messages []*regionv1.WatchResponse) {
 	for _, msg := range messages {
 		if f.region == faulted {
 			f.measure(msg)
-		} else if f.router.useCanaries {
-			f.recordResponse(msg)
 		} else {
-			w.noteMessage(atRouters, f.region, f.router.name, "receives", msg)
+			f.recordResponse(msg)
 		}
-		f.Update(func(core *watch.Region) { w.Fail(core.Handle(f.mutate(msg), w.Instant())) })
+		f.Update(func(core *watch.Region) { w.Fail(core.Handle(f.mutate(msg), packed.None, w.Instant())) })
 	}
 }
 
@@ -129,10 +127,10 @@ func (f *feed) measure(msg *regionv1.WatchResponse) {
 // mutate returns a message as a mutant reads it.
 func (f *feed) mutate(msg *regionv1.WatchResponse) *regionv1.WatchResponse {
 	switch w := f.router.world; {
-	case w.mutant == sharedSequence && msg.GetPosition() != nil:
+	case w.mutant == sharedSequence && msg.GetWorkerPosition() != nil:
 		f.router.sequence++
 		msg = proto.CloneOf(msg)
-		msg.Position = fmt.Append(nil, f.router.sequence)
+		msg.WorkerPosition = claim.Position{Boot: 1, Sequence: f.router.sequence}.Proto()
 	case w.mutant == foreignClaimHides && msg.GetMachine() != nil: // as if every row named the foreign worker
 		msg = proto.CloneOf(msg)
 		msg.GetMachine().MovedTo = claim.Location{Region: faulted, Worker: fleet.Worker(w.Nodes(faulted)[0].Name)}.String()
@@ -148,9 +146,7 @@ func (f *feed) takeRequests() {
 	f.Read(func(core *watch.Region) {
 		for _, req := range core.TakeRequests() {
 			f.unsent = append(f.unsent, req)
-			if !f.router.useCanaries {
-				f.router.world.noteMessage(atGateways, f.region, string(f.stream.Name), "is asked by "+f.router.name, req)
-			} else if f.region == observed {
+			if f.region == observed {
 				f.recordRequest(req)
 			}
 		}
@@ -170,8 +166,8 @@ func (f *feed) sendPacket() {
 	s.world.After(lookEvery, f.life, f.sendPacket)
 }
 
-// recordRequest records a request of a router with canaries. It leaves out the id of the
-// interest, because all apps share that sequence.
+// recordRequest records a request of the router. It leaves out the id of the interest,
+// because all apps share that sequence.
 func (f *feed) recordRequest(req *regionv1.WatchRequest) {
 	app := f.apps[req.GetRemove()]
 	what := "ends its watch of"
@@ -182,7 +178,7 @@ func (f *feed) recordRequest(req *regionv1.WatchRequest) {
 		f.apps[add.GetId()] = app
 		add.Id = 0
 	}
-	f.record(app, what, add, f.mayDiffer(app, req))
+	f.record(atGateways, app, what, add)
 }
 
 // recordResponse is recordRequest for a message of the gateway.
@@ -190,23 +186,14 @@ func (f *feed) recordResponse(msg *regionv1.WatchResponse) {
 	app := f.apps[msg.GetInterest()]
 	msg = proto.CloneOf(msg)
 	msg.Interest = 0
-	f.record(app, "receives for", msg, false)
+	f.record(atRouters, app, "receives for", msg)
 }
 
-func (f *feed) record(app fleet.App, what string, m proto.Message, mayDiffer bool) {
-	w := f.router.world
-	h := w.history(topic{f.router.name, app})
-	what = fmt.Sprintf("%s %q at %s", what, app, f.stream.Name)
-	h.exchanges = append(h.exchanges, exchange{record{w.Now(), atCanaryRouters, f.router.name, what, encode(m), m}, mayDiffer})
-}
-
-// mayDiffer reports whether another region may influence a request of a router with canaries.
-func (f *feed) mayDiffer(app fleet.App, req *regionv1.WatchRequest) bool {
-	if f.router.world.appStatus(f.region, app).Class > 0 {
-		return false
+// record leaves out the apps that only the faulted region has. For a proxy that watches all apps, a router asks
+// every region about a new one, unless that region has confirmed its own list.
+func (f *feed) record(s stream, app fleet.App, what string, m proto.Message) {
+	if f.router.forEdges && app != "" && !slices.Contains(apps, app) {
+		return
 	}
-	if req.GetAdd() == nil {
-		return true // the watch ends when the end of the app's last machine has passed the canaries
-	}
-	return f.router.allApps && !slices.Contains(apps, app) // the app is new in another region
+	f.router.world.noteMessage(s, observed, f.router.name, fmt.Sprintf("%s %q at %s", what, app, f.stream.Name), m)
 }

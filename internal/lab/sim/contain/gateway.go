@@ -1,6 +1,7 @@
 package contain
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 const (
@@ -31,8 +33,7 @@ type gateway struct {
 	seen      uint64 // Changes of the node when the fields below were read
 	all       []table.Machine
 	claims    map[fleet.App]claims
-	earlier   map[string]map[fleet.App]claims // by position
-	positions map[string]claim.Position       // by worker; never modified
+	positions follow.Positions // by worker; never modified
 	withheld  uint64
 	endedAt   map[fleet.App]time.Duration // when the app last lost a claim
 }
@@ -61,9 +62,9 @@ func (g *gateway) read() {
 		return
 	}
 	g.seen, g.all, g.withheld = g.Changes(), g.Machines(), uint64(len(g.Withheld()))
-	g.positions = map[string]claim.Position{}
+	g.positions = follow.Positions{}
 	for worker, at := range g.Shards[0].Store.Received().Nodes { // in any order
-		g.positions[string(worker)] = claim.Position{Boot: at.Incarnation.Boot, Sequence: uint64(at.Sequence)}
+		g.positions[fleet.Worker(worker)] = claim.Position{Boot: at.Incarnation.Boot, Sequence: uint64(at.Sequence)}
 	}
 	byID := map[fleet.MachineID][]claim.Row{}
 	for _, m := range g.all {
@@ -71,7 +72,6 @@ func (g *gateway) read() {
 	}
 	before := g.claims
 	g.claims = map[fleet.App]claims{}
-	g.earlier[fmt.Sprint(g.seen)] = g.claims
 	for _, m := range g.all {
 		for _, v := range claim.Resolve(byID[m.ID]) {
 			if v.Row.Location.Worker != m.Worker || !v.Row.IsClaim() {
@@ -118,18 +118,16 @@ type gatewayWatch struct {
 }
 
 type interest struct {
-	app     fleet.App
-	told    claims
-	resumes bool // from a position; otherwise it begins with a snapshot
-	synced  bool
+	app    fleet.App
+	told   claims
+	synced bool
 }
 
 func (s *gatewayWatch) request(req *regionv1.WatchRequest) {
 	delete(s.interests, req.GetRemove())
 	if add := req.GetAdd(); add != nil {
-		had, resumes := s.earlier[string(add.GetPosition())]
-		app := fleet.App(add.GetApp())
-		s.interests[add.GetId()], s.looked = &interest{app: app, told: had[app], resumes: resumes}, 0
+		s.interests[add.GetId()] = &interest{app: fleet.App(add.GetApp())}
+		s.looked = 0
 	}
 }
 
@@ -155,14 +153,14 @@ func (s *gatewayWatch) look() {
 	w.After(lookEvery, nil, s.look)
 }
 
-// changes returns the messages that bring an interest up to date. The last one has a position.
+// changes returns the messages that bring an interest up to date.
 func (s *gatewayWatch) changes(id uint64) (out []*regionv1.WatchResponse) {
 	it := s.interests[id]
 	now := s.claims[it.app]
 	if it.synced && maps.Equal(now, it.told) {
 		return nil
 	}
-	if !it.synced && !it.resumes {
+	if !it.synced {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}})
 	}
 	out = append(out, s.difference(it.told, now)...)
@@ -170,10 +168,8 @@ func (s *gatewayWatch) changes(id uint64) (out []*regionv1.WatchResponse) {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
 	}
 	it.told, it.synced = now, true
-	for i, msg := range out {
-		if msg.Interest = id; i == len(out)-1 {
-			msg.Position = fmt.Append(nil, s.seen)
-		}
+	for _, msg := range out {
+		msg.Interest = id
 	}
 	return out
 }
@@ -183,13 +179,13 @@ func (g *gateway) difference(had, now claims) (out []*regionv1.WatchResponse) {
 	for _, key := range slices.Sorted(maps.Keys(now)) {
 		if m := now[key]; had[key] == nil || had[key].encoded != m.encoded {
 			event := &regionv1.WatchResponse_Machine{Machine: m.Machine}
-			out = append(out, &regionv1.WatchResponse{Event: event, WorkerPosition: g.positions[m.GetWorker()].Proto()})
+			out = append(out, &regionv1.WatchResponse{Event: event, WorkerPosition: g.positions[fleet.Worker(m.GetWorker())].Proto()})
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(had)) {
 		if m := had[key]; now[key] == nil {
 			event := &regionv1.WatchResponse_Gone{Gone: &regionv1.MachineGone{Worker: m.GetWorker(), Id: m.GetId(), Ended: g.hasEnded(m)}}
-			out = append(out, &regionv1.WatchResponse{Event: event, WorkerPosition: g.positions[m.GetWorker()].Proto()})
+			out = append(out, &regionv1.WatchResponse{Event: event, WorkerPosition: g.positions[fleet.Worker(m.GetWorker())].Proto()})
 		}
 	}
 	return out
@@ -200,4 +196,10 @@ func (g *gateway) hasEnded(c *shown) bool {
 	return slices.ContainsFunc(g.all, func(m table.Machine) bool {
 		return string(m.ID) == c.GetId() && string(m.Worker) == c.GetWorker()
 	})
+}
+
+func keysOfBoth[K cmp.Ordered, A, B any](a map[K]A, b map[K]B) []K {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }

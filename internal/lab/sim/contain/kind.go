@@ -35,7 +35,7 @@ func kinds() []kind {
 		{name: "clock-ahead", event: clockAhead, inside: []measure{clocksAhead, futureRefused}},
 		{name: "schema-differs", event: schemaDiffers, inside: []measure{schemaWithheld}, seen: []measure{toldWithheld}},
 		{name: "full-disk", event: fullDisk, inside: []measure{writesRefused}, seen: []measure{toldStale}},
-		{name: "deadlock", event: deadlock, inside: []measure{hung, hungAtHome}, seen: []measure{spared, sparedOrDirect, newApps}},
+		{name: "deadlock", event: deadlock, inside: []measure{hung, hungAtHome}, seen: []measure{newApps}},
 		{name: "region-dies", event: regionDies, inside: []measure{nodesDown}, seen: []measure{routerUnproven, catalogStale, unanswered}},
 		{name: "forged-claims", event: forge, inside: []measure{forgedClaims}, seen: []measure{contested, timestampRefused, generationRefused, foreignRefused}, marks: true},
 	}
@@ -138,8 +138,8 @@ func fullDisk(w *world, chance *rand.Rand) {
 	})
 }
 
-// deadlock publishes a machine at which every proxy hangs. In the observed region, only proxies
-// with a home watch its app.
+// deadlock publishes a machine at which every proxy hangs. In the observed region, only the proxies
+// that watch all apps would load it.
 func deadlock(w *world, chance *rand.Rand) {
 	pick(chance, w.Nodes(faulted)).Put(w.machine(poison.HangApp, "hang"))
 }

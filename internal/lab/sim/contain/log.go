@@ -24,14 +24,11 @@ const (
 	atWatches   stream = "watches"   // messages that reach proxies
 	atCatalogs  stream = "catalogs"  // the endpoints of an app, whenever they change
 	atQueries   stream = "queries"   // rows and coverage that reach a client
-	atCanaries  stream = "canaries"  // the endpoints of proxies behind canaries
 	atHomes     stream = "homes"     // the pools of proxies whose home is the observed region
-
-	atCanaryRouters stream = "routers with canaries" // their requests, and the messages of gateways
 )
 
 // streams lists those of log.outside.
-var streams = []stream{atNodes, atGlobal, atDirectory, atGateways, atRouters, atWatches, atCatalogs, atQueries, atCanaries}
+var streams = []stream{atNodes, atGlobal, atDirectory, atGateways, atRouters, atWatches, atCatalogs, atQueries, atHomes}
 
 // record is one thing that happened outside the faulted region.
 type record struct {
@@ -64,15 +61,11 @@ type log struct {
 	inside   kernel.Trace              // of the nodes of the faulted region; must differ
 	touches  map[stream]map[string]int // records outside that are about the faulted region, counted by content
 	measures map[measure]int
-	topics   map[topic]*history // of routers with canaries
 	homes    homeLog
 }
 
 func newLog(now func() time.Duration) *log {
-	return &log{
-		now: now, touches: map[stream]map[string]int{}, measures: map[measure]int{}, topics: map[topic]*history{},
-		homes: homeLog{pools: map[string][]record{}},
-	}
+	return &log{now: now, touches: map[stream]map[string]int{}, measures: map[measure]int{}}
 }
 
 // listen takes the notes of the stage. Their subject is a node and its shard, which is a region.

@@ -55,8 +55,6 @@ const (
 	catalogStale      measure = "catalogs that keep its endpoints as stale"
 	unanswered        measure = "requests that a dead gateway left unanswered"
 	contested         measure = "copies shown as contested"
-	spared            measure = "proxies that the canaries spared"
-	sparedOrDirect    measure = "proxies at home that the canaries spared, or that had no verdict in time"
 )
 
 // farAhead separates the clock of the event from those of background faults.

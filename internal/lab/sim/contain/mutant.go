@@ -22,10 +22,10 @@ const (
 	trustsNamedRegion Mutant = "global stores a report under the region that it names"
 	foreignClaimHides Mutant = "a foreign claim with a higher epoch hides a row"
 	watchesEverything Mutant = "every proxy gets every app"
-	reconnectsAll     Mutant = "a router with canaries reconnects to all regions when it loses one"
-	hangHoldsAll      Mutant = "a hung canary holds the changes of all regions for 5 s"
+	reconnectsAll     Mutant = "a router reconnects to all regions when it loses one"
+	hangHoldsAll      Mutant = "a hung proxy holds the changes of all regions for 5 s"
 	losesHome         Mutant = "a proxy loses its home when it restarts"
-	ignoresHomes      Mutant = "a router ignores the homes of its canaries"
+	ignoresHomes      Mutant = "a router ignores the homes of its proxies"
 )
 
 // Mutants lists the leaks that a run can have, to show that the comparison notices.
@@ -39,7 +39,7 @@ func Mutants() []Mutant {
 
 // streamLost plays the mutant reconnectsAll.
 func (r *router) streamLost(region fleet.Region) {
-	if r.world.mutant != reconnectsAll || !r.useCanaries || region != faulted {
+	if r.world.mutant != reconnectsAll || region != faulted {
 		return
 	}
 	for _, f := range r.feeds {
@@ -51,7 +51,7 @@ func (r *router) streamLost(region fleet.Region) {
 
 // proxyHung plays the mutant hangHoldsAll.
 func (r *router) proxyHung() {
-	if r.world.mutant == hangHoldsAll && r.useCanaries && r.heldUntil == 0 {
+	if r.world.mutant == hangHoldsAll && r.heldUntil == 0 {
 		r.heldUntil = r.world.Now() + 5*time.Second
 	}
 }

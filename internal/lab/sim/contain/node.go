@@ -1,7 +1,6 @@
 package contain
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -19,7 +18,7 @@ type nodeWatch struct {
 	life    *kernel.Life
 	session *kernel.Session
 
-	isSource bool // the proxy has heard that the node is ready
+	relists bool // the catalog wants its lists anew
 
 	// What the node has sent.
 	ready  bool
@@ -34,7 +33,7 @@ func (p *proxy) followNode() {
 	best := p.bestNode()
 	if n := p.node; n != nil {
 		hasCaughtUp := !n.ready && n.Ready() // its lists are then read again
-		if !n.session.Broken() && n.gateway == best && !hasCaughtUp {
+		if !n.session.Broken() && n.gateway == best && !hasCaughtUp && !n.relists {
 			return
 		}
 		p.leaveNode()
@@ -77,7 +76,7 @@ func (p *proxy) leaveNode() {
 
 func (p *proxy) stepNode(events ...core.NodeEvent) {
 	for _, e := range events {
-		p.core.StepNode(e, p.now())
+		p.core.Home.StepNode(e, p.now())
 	}
 	p.run()
 }
@@ -115,9 +114,7 @@ func (n *nodeWatch) look() {
 }
 
 func (n *nodeWatch) send(events []core.NodeEvent) {
-	ready := n.ready
 	n.session.Send(true, func() {
-		n.isSource = ready
 		if len(events) > 0 {
 			n.proxy.stepNode(events...)
 		}
@@ -147,7 +144,7 @@ func (n *nodeWatch) changes() (events []core.NodeEvent) {
 }
 
 // apps returns the apps that the node runs or has sent, sorted.
-func (n *nodeWatch) apps() []fleet.App { return keysOfBoth(n.claims, n.told, cmp.Compare) }
+func (n *nodeWatch) apps() []fleet.App { return keysOfBoth(n.claims, n.told) }
 
 // changedRows returns the machines of an app that have changed since the last call.
 func (n *nodeWatch) changedRows(app fleet.App) (rows []core.NodeRow) {

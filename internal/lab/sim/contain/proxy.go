@@ -1,7 +1,6 @@
 package contain
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,16 +10,17 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
-	"github.com/firebreak-dev/firebreak/router/watch/position"
+	"github.com/firebreak-dev/firebreak/router/catalog/trial"
 )
 
 // proxy has a catalog, and a bug: it hangs at a machine of poison.HangApp. It watches that app if
-// it has a home or runs in the faulted region. Nothing is compared at the proxies of that region.
+// it watches all, or runs in the faulted region. Nothing is compared at the proxies of that region.
 type proxy struct {
 	world     *world
 	router    *router
 	name      string
-	region    fleet.Region // where it runs; see home
+	region    fleet.Region // where it runs
+	home      fleet.Region // empty for none; a proxy with a home has a check
 	apps      []fleet.App
 	delay     time.Duration // to and from the router
 	firstNode int           // the node of its home that it prefers
@@ -28,7 +28,8 @@ type proxy struct {
 	// Of its present start.
 	life      *kernel.Life
 	watch     *clientWatch
-	homeWatch *clientWatch // nil without a home, and while it is disconnected
+	asker     *trial.Asker // nil without a check, and while it is disconnected
+	timer     *kernel.Life // of the next check
 	node      *nodeWatch   // nil without a node
 	core      *core.Core
 	hung      bool            // with a home, only its check hangs, and its catalog keeps running
@@ -36,26 +37,23 @@ type proxy struct {
 	catalog   map[string]*core.App
 	shown     map[string]string // endpoints as they were last recorded, by app and region
 	lastClaim map[string]string // the last message about each row, without its mark
-	lead      lead
 }
 
 // newProxy starts a proxy. One of the observed region crashes once and starts with nothing, and
-// once loses its connection and resumes.
-func newProxy(r *router, name string, region fleet.Region) *proxy {
+// once loses its connection.
+func newProxy(r *router, name string, region, home fleet.Region) *proxy {
 	w := r.world
 	chance := w.Stream(name)
-	p := &proxy{world: w, router: r, name: name, region: region, apps: apps, delay: between(chance, ms, 20*ms)}
+	p := &proxy{world: w, router: r, name: name, region: region, home: home, timer: &kernel.Life{}, apps: apps, delay: between(chance, ms, 20*ms)}
 	p.firstNode = len(w.proxies)
-	if region == faulted || r.homes || w.mutant == watchesEverything {
+	if region == faulted || r.forEdges || w.mutant == watchesEverything {
 		p.apps = append(slices.Clone(apps), poison.HangApp)
 	}
 	p.start()
 	if region == observed {
 		crash := between(chance, faultsBegin, usualEnd-7*time.Second)
 		w.At(crash, nil, p.crash)
-		if r.testsResume() {
-			w.At(crash+between(chance, 2*time.Second, 4*time.Second), nil, p.loseConnection)
-		}
+		w.At(crash+between(chance, 2*time.Second, 4*time.Second), nil, func() { p.disconnect(time.Second, p.connect) })
 	}
 	return p
 }
@@ -63,19 +61,20 @@ func newProxy(r *router, name string, region fleet.Region) *proxy {
 func (p *proxy) start() {
 	p.life = &kernel.Life{}
 	p.core = core.New("")
-	p.core.KeepMetadata = p.router.useCanaries
+	p.core.KeepMetadata = p.router.forEdges
 	p.hung = false
 	p.catalog = map[string]*core.App{}
 	p.shown = map[string]string{}
 	p.lastClaim = map[string]string{}
 	if p.watch == nil || p.world.mutant != losesHome {
-		p.core.Place.Home = string(p.home())
+		p.core.Place.Home = string(p.home)
 	}
+	p.core.TryRows(trial.Config{Checks: p.home != "", Random: func(d time.Duration) time.Duration { return between(p.world.Stream(p.name), 0, d) }})
 	p.connect()
 	if p.followsNode() {
 		p.followNode()
-		p.tick()
 	}
+	p.tick()
 }
 
 func (p *proxy) now() time.Time { return p.world.Instant().Time() }
@@ -94,66 +93,41 @@ func (p *proxy) tick() {
 func (p *proxy) connect() {
 	p.core.Connected()
 	p.watched = map[string]bool{}
-	p.watch = p.router.accept(p, false, p.core.Position(p.core.Apps(), 1<<20))
-	if p.followsNode() && p.world.mutant != ignoresHomes {
-		p.homeWatch = p.router.accept(p, true, p.core.HomePosition(p.core.Apps(), 1<<20))
+	var check *routerv1.CheckState
+	if p.core.Trials.Checks() {
+		p.asker, check = p.core.Trials.NewAsker(func(string) bool { return true })
 	}
+	p.watch = p.router.accept(p, check)
 }
 
 func (p *proxy) crash() {
 	p.life.End()
+	p.timer.End()
 	p.leaveNode()
-	clear(p.catalog)
-	p.lead = lead{}
-	for _, app := range apps {
-		p.recordRoutes(app)
-		p.recordPool(app)
-	}
-	p.disconnect(p.start)
+	p.disconnect(time.Second, p.start)
 }
 
-// loseConnection makes the proxy resume. Behind canaries, the state from which it resumes may
-// differ: a change may be on trial, and a proxy gets no position during a trial.
-func (p *proxy) loseConnection() {
-	if p.homeWatch != nil {
-		p.homeWatch.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}})
-	}
-	p.disconnect(p.connect)
-	if !p.router.useCanaries {
-		return
-	}
-	for _, app := range apps {
-		from, _ := position.DecodeAll(p.core.Position([]string{string(app)}, 1<<20))
-		from = slices.DeleteFunc(from, func(at position.Position) bool { return at.Region != observed })
-		state := record{at: p.world.Now(), stream: atCanaryRouters, who: p.name, what: "will resume from", data: fmt.Sprint(from, p.routes(app))}
-		h := p.world.history(topic{p.router.name, app})
-		h.exchanges = append(h.exchanges, exchange{record: state, mayDiffer: true})
-	}
-}
-
-func (p *proxy) disconnect(then func()) {
+// disconnect ends the router's stream, and calls then after a pause.
+func (p *proxy) disconnect(pause time.Duration, then func()) {
 	p.watch.close()
-	if p.homeWatch != nil {
-		p.homeWatch.close()
-		p.homeWatch = nil
+	if p.asker != nil {
+		p.asker.Close()
+		p.asker = nil
 	}
 	p.core.Lost(p.now())
-	p.world.After(time.Second, nil, then)
+	p.world.After(pause, nil, then)
 }
 
 // receive passes messages of the router to the catalog.
-func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
-	if p.hung && !p.followsNode() {
+func (p *proxy) receive(messages []*routerv1.WatchResponse) {
+	if p.hung && p.home == "" {
 		return
 	}
 	for _, msg := range messages {
-		if from.onlyHome {
-			p.core.StepHome(msg, p.now())
-			p.noteTaken(msg)
-		} else {
+		if p.asker == nil || !p.asker.Step(msg) {
 			p.core.Step(msg, p.now())
 		}
-		if p.region != faulted && !p.router.useCanaries {
+		if p.region != faulted && !p.router.forEdges {
 			p.recordMessage(msg)
 		}
 	}
@@ -162,12 +136,17 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 
 // run does what a catalog does after each event.
 func (p *proxy) run() {
+	if p.core.Home.TakeRelist() && p.node != nil {
+		p.node.relists = true
+	}
+	if p.core.NeedsRestart() {
+		p.disconnect(0, p.connect)
+	}
 	p.install()
-	p.updateLead()
 	p.check()
-	for _, req := range p.core.TakeHomeRequests() {
-		if p.homeWatch != nil {
-			p.homeWatch.send(req)
+	if p.asker != nil {
+		for _, req := range p.asker.Take() {
+			p.watch.send(req)
 		}
 	}
 }
@@ -177,14 +156,12 @@ func (p *proxy) install() {
 	ready := p.core.Ready()
 	for _, name := range slices.Sorted(maps.Keys(ready)) {
 		p.catalog[name] = ready[name]
-		if p.region != faulted && !p.router.useCanaries {
+		switch {
+		case p.region == faulted:
+		case p.home == "":
 			p.recordApp(name)
-		}
-	}
-	for _, app := range apps {
-		if _, changed := ready[string(app)]; changed {
-			p.recordRoutes(app)
-			p.recordPool(app)
+		default:
+			p.recordPool(name)
 		}
 	}
 	bad := ready[string(poison.HangApp)]
@@ -193,34 +170,29 @@ func (p *proxy) install() {
 	}
 }
 
-// check answers the batches that are due. A check takes no time, or never ends.
+// check runs a check if one is due, and sets the timer for the next. A check takes no time, or never ends.
 func (p *proxy) check() {
-	for p.core.CheckIsDue() {
-		batch, _ := p.core.BeginCheck()
-		if p.hung {
-			return
-		}
-		p.core.EndCheck(true)
-		asker := p.watch
-		answer := &routerv1.BatchAnswer{Batch: max(batch.Watch, batch.WatchHome)}
-		if batch.WatchHome != 0 {
-			asker = p.homeWatch
-			answer.SkippedApps = p.core.TakeSkipped()
-		}
-		asker.send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: answer}})
+	trials := p.core.Trials
+	if _, due := trials.Begin(p.now()); due && !p.hung {
+		trials.Finish(trial.Result{}, p.now())
+	}
+	p.timer.End()
+	p.timer = &kernel.Life{}
+	if next := trials.Next(); !next.IsZero() {
+		p.world.After(max(next.Sub(p.now()), 0), p.timer, func() {
+			trials.Tick(p.now())
+			p.run()
+		})
 	}
 }
 
 func (p *proxy) hang() {
 	p.hung = true
-	switch p.home() {
-	case observed:
+	switch {
+	case p.region == observed:
 		p.breach("hangs at a row of " + string(faulted))
-	case faulted:
+	case p.home != "":
 		p.world.count(hungAtHome, 1)
-		if p.core.Direct() {
-			p.world.count(sparedOrDirect, 1)
-		}
 	default:
 		p.world.count(hung, 1)
 	}

@@ -1,7 +1,6 @@
 package contain
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,15 +37,11 @@ func (p *proxy) correctsSummary(msg *routerv1.WatchResponse) bool {
 	return app != "" && pruned && !watched
 }
 
-// recordUnmarked leaves out what a foreign claim may change: the mark "contested", and the
-// position, which a router keeps back while it has marked a row. A message that has nothing else
-// is left out whole.
+// recordUnmarked leaves out the mark "contested", which a foreign claim may change. A message that changes
+// nothing else is left out whole.
 func (p *proxy) recordUnmarked(msg *routerv1.WatchResponse) {
 	msg = proto.CloneOf(msg)
-	msg.Position = nil
 	switch e := msg.GetEvent().(type) {
-	case *routerv1.WatchResponse_Bookmark:
-		return
 	case *routerv1.WatchResponse_Gone:
 		delete(p.lastClaim, e.Gone.GetWorker()+"/"+e.Gone.GetId())
 	case *routerv1.WatchResponse_Machine:
@@ -77,43 +72,19 @@ func (p *proxy) endpoints(app string, region fleet.Region) (out []core.Endpoint)
 
 // recordApp records the parts of an app that have changed in the catalog.
 func (p *proxy) recordApp(name string) {
-	changed := func(part, text string) bool {
-		was := p.shown[name+part]
-		p.shown[name+part] = text
-		return text != was
-	}
-	if text := textOf(p.endpoints(name, observed)); changed("/observed", text) {
+	if text := textOf(p.endpoints(name, observed)); p.changes(name+"/observed", text) {
 		p.world.note(atCatalogs, observed, p.name, "routes "+name+" to", text)
 	}
-	if text := fmt.Sprint(textOf(p.endpoints(name, faulted)), p.catalog[name] != nil && p.catalog[name].Covered); changed("/faulted", text) {
+	if text := fmt.Sprint(textOf(p.endpoints(name, faulted)), p.catalog[name] != nil && p.catalog[name].Covered); p.changes(name+"/faulted", text) {
 		p.world.touch(atCatalogs, p.name, name, text)
 	}
 }
 
-// routes returns the version of each endpoint that an app has in the observed region.
-func (p *proxy) routes(app fleet.App) map[string]string {
-	out := map[string]string{}
-	for _, e := range p.endpoints(string(app), observed) {
-		row := e.Worker + "/" + e.Machine
-		out[row+" at "+p.name] = fmt.Sprint(e)
-	}
-	return out
-}
-
-// recordRoutes records the machines that have changed in a catalog behind canaries. Each router
-// with canaries and without homes has one such proxy outside the faulted region.
-func (p *proxy) recordRoutes(app fleet.App) {
-	if p.region == faulted || !p.router.useCanaries || p.router.homes {
-		return
-	}
-	now := p.world.Now()
-	recorded := p.world.history(topic{p.router.name, app}).routes
-	current := p.routes(app)
-	for _, route := range keysOfBoth(recorded, current, cmp.Compare) {
-		if current[route] != dataAt(recorded[route], now) {
-			recorded[route] = append(recorded[route], record{at: now, data: current[route]})
-		}
-	}
+// changes reports whether a text differs from the last one with that key.
+func (p *proxy) changes(key, text string) bool {
+	was := p.shown[key]
+	p.shown[key] = text
+	return text != was
 }
 
 func textOf(endpoints []core.Endpoint) string {
@@ -123,17 +94,10 @@ func textOf(endpoints []core.Endpoint) string {
 	return fmt.Sprint(endpoints)
 }
 
-// finish records and measures what the proxy has at the end of the run.
+// finish measures what the proxy has at the end of the run.
 func (p *proxy) finish() {
 	w := p.world
-	if p.region == faulted {
-		if !p.hung && p.router.useCanaries && slices.ContainsFunc(w.proxies, func(o *proxy) bool { return o.hung && o.router == p.router }) {
-			if p.router.homes {
-				w.count(sparedOrDirect, 1)
-			} else {
-				w.count(spared, 1)
-			}
-		}
+	if p.region == faulted || p.home != "" {
 		return
 	}
 	marked := 0
@@ -141,12 +105,6 @@ func (p *proxy) finish() {
 		app := p.catalog[name]
 		if app == nil {
 			continue
-		}
-		if text := textOf(p.endpoints(name, observed)); p.router.useCanaries && text != "" {
-			w.note(atCanaries, observed, p.name, "in the end routes "+name+" to", text)
-		}
-		if p.router.homes {
-			continue // the measures below are evidence for proxies without a home
 		}
 		if len(p.endpoints(name, faulted)) > 0 && !app.StaleSince.IsZero() && w.Instant().Time().Sub(app.StaleSince) > coverage.MaxAge {
 			w.count(catalogStale, 1)

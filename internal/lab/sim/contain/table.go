@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // touchable lists the streams that may have records about the faulted region.
@@ -18,10 +17,7 @@ type Row struct {
 	Differed int
 	Measures map[measure]int // with the event, less those without it
 	Touched  map[stream]int  // records outside, about the faulted region, that the event added, changed or removed
-	Skipped  int             // messages of routers with canaries, from a request that may differ onwards
-	Lag      time.Duration   // the longest time for which the runs disagreed about a machine behind canaries
 	Pools    int             // versions of healthy pools compared at proxies whose home is the observed region
-	HomeLag  time.Duration   // the longest time for which the runs disagreed about such a pool
 
 	inside []measure
 }
@@ -33,6 +29,7 @@ func newRow(k kind) Row {
 // measure fills the row from one pair of runs.
 func (r *Row) measure(with, without *log) {
 	r.Seeds, r.Compared = 1, max(len(with.outside), len(without.outside))
+	r.Pools = with.homes.pools
 	r.Differed = len(differing(with.outside, without.outside))
 	for m, n := range with.measures {
 		r.Measures[m] = n - without.measures[m]
@@ -46,10 +43,7 @@ func (r *Row) add(o Row) {
 	r.Seeds += o.Seeds
 	r.Compared += o.Compared
 	r.Differed += o.Differed
-	r.Skipped += o.Skipped
-	r.Lag = max(r.Lag, o.Lag)
 	r.Pools += o.Pools
-	r.HomeLag = max(r.HomeLag, o.HomeLag)
 	for m, n := range o.Measures {
 		r.Measures[m] += n
 	}
@@ -80,24 +74,12 @@ func (r Row) cells() []string {
 // Table has a row for each kind.
 type Table []Row
 
-// String returns the table in Markdown, and how long the runs differed behind canaries.
+// String returns the table in Markdown.
 func (t Table) String() string {
 	var b strings.Builder
 	b.WriteString("| event in r0 | seeds | effect in r0, per seed | r1 records compared | differed | r1 pools compared | r0 records changed elsewhere, per seed |\n|---|---|---|---|---|---|---|\n")
-	var slowest, slowestAtHome Row
-	skipped := 0
 	for _, r := range t {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.cells(), " | "))
-		skipped += r.Skipped
-		if r.Lag >= slowest.Lag {
-			slowest = r
-		}
-		if r.HomeLag >= slowestAtHome.HomeLag {
-			slowestAtHome = r
-		}
 	}
-	fmt.Fprintf(&b, "\nWith a home, a pool differed for at most %v (%s).\n", slowestAtHome.HomeLag.Round(time.Millisecond), slowestAtHome.Kind)
-	fmt.Fprintf(&b, "Without, a machine of %s differed for at most %v (%s), and %d messages were skipped.\n",
-		observed, slowest.Lag.Round(time.Millisecond), slowest.Kind, skipped)
 	return b.String()
 }

@@ -30,7 +30,7 @@ const (
 	earliestEvent = 7 * time.Second
 	latestEvent   = 10 * time.Second
 	usualEnd      = 27 * time.Second
-	quietFor      = time.Second // after the end gateways send no rows, so that the canaries come to rest
+	quietFor      = time.Second // after the end gateways send no rows, so that the trials come to rest
 )
 
 // apps are watched by all proxies. Package sim hands the machines of "app" over between nodes.
@@ -60,7 +60,7 @@ func newWorld(k kind, seed uint64, m Mutant, event bool) (*world, error) {
 	w.Listen = w.listen
 	for _, region := range regions {
 		for _, n := range w.Nodes(region) {
-			w.gateways[fleet.Worker(n.Name)] = &gateway{Node: n, world: w, region: region, earlier: map[string]map[fleet.App]claims{}, endedAt: map[fleet.App]time.Duration{}}
+			w.gateways[fleet.Worker(n.Name)] = &gateway{Node: n, world: w, region: region, endedAt: map[fleet.App]time.Duration{}}
 		}
 		w.every(250*ms, func() { w.work(region) })
 	}
@@ -77,23 +77,20 @@ func newWorld(k kind, seed uint64, m Mutant, event bool) (*world, error) {
 	return w, nil
 }
 
-// startReaders starts a router without canaries, one with them, one for all apps and one for
-// proxies with a home. It also starts their proxies, and a client that asks questions.
+// startReaders starts two routers, their proxies, and a client that asks questions.
 func (w *world) startReaders() {
-	add := func(r *router, in ...fleet.Region) {
-		for _, region := range in {
-			w.proxies = append(w.proxies, newProxy(r, fmt.Sprint("proxy-", len(w.proxies)+1), region))
-		}
+	add := func(r *router, region, home fleet.Region) {
+		w.proxies = append(w.proxies, newProxy(r, fmt.Sprint("proxy-", len(w.proxies)+1), region, home))
 	}
-	add(newRouter(w, "router-1", false), faulted, observed, observed)
-	add(newRouter(w, "router-2", true), faulted, faulted, faulted, observed) // two may hang, and the third must not
-	third := newRouter(w, "router-3", true)
-	third.allApps = true
-	add(third, observed)
-	fourth := newRouter(w, "router-4", true)
-	fourth.allApps = true
-	fourth.homes = true
-	add(fourth, faulted, faulted, observed, observed)
+	plain := newRouter(w, "router-1", false)
+	for _, region := range []fleet.Region{faulted, observed, observed} {
+		add(plain, region, "")
+	}
+	forEdges := newRouter(w, "router-2", true)
+	for _, region := range []fleet.Region{faulted, faulted, observed, observed} {
+		add(forEdges, region, region)
+	}
+	add(forEdges, observed, "") // it shows when rows leave their region
 	w.every(250*ms, newClient(w).ask)
 }
 
