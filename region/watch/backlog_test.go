@@ -153,11 +153,7 @@ func TestAnUnchangedAppResumesHoweverMuchElseHasChanged(t *testing.T) {
 	got, _ := c.until(synced)
 	want(t, got, "synced")
 
-	onlyChanges := app(2, "api", api...)
-	onlyChanges.ChangesOnly = true
-	c.add(onlyChanges)
-	want(t, []string{say(c.next())}, "resync")
-	c.add(app(2, "api", api...)) // the id is free again, and no snapshot came in between
+	c.add(app(2, "api", api...))
 	got, _ = c.until(synced)
 	want(t, got, "resync", "snapshot", "+a", "+b", "synced")
 }

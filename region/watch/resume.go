@@ -15,7 +15,7 @@ var errMembers = errors.New("machines of the app were added and removed since th
 
 // resume queues the changes that s has missed since p, and returns the machines that
 // the client had then. An error tells why the client needs a snapshot instead. The cost for an
-// app depends on its own machines and changes only, as a router resumes thousands at once.
+// app depends on its own machines and changes only, as a client may resume thousands at once.
 func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (known []record.Key, err error) {
 	if known, ok := h.unchangedMachines(s.target.App, p); ok {
 		return known, nil

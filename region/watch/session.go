@@ -318,9 +318,7 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 	in := &interest{id: req.GetId(), syncing: true, needsSnapshot: true}
 	in.subscription = s.Hub.subscribe(what, s.inbox, in)
 	s.interests[in.id] = in
-	if !req.GetChangesOnly() { // those follow the snapshots, and must not pause them
-		s.backlog.added++
-	}
+	s.backlog.added++
 	if len(req.GetPosition()) == 0 {
 		return s.schedule(ctx, in)
 	}
@@ -330,9 +328,6 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 		return s.schedule(ctx, in)
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case req.GetChangesOnly():
-		s.remove(in)
-		return s.sendResync(in, lost.Error())
 	}
 	return s.resync(ctx, in, lost.Error())
 }
@@ -398,15 +393,12 @@ func (s *session) begin(ctx context.Context, in *interest) error {
 
 // resync tells the client that a new snapshot follows, and schedules it.
 func (s *session) resync(ctx context.Context, in *interest, reason string) error {
-	if err := s.sendResync(in, reason); err != nil {
+	event := &regionv1.WatchResponse_Resync{Resync: &regionv1.WatchResync{Reason: reason}}
+	if err := s.sendEvent(in, nil, &regionv1.WatchResponse{Event: event}); err != nil {
 		return err
 	}
 	in.needsSnapshot, in.syncing = true, true
 	return s.schedule(ctx, in)
-}
-
-func (s *session) sendResync(in *interest, reason string) error {
-	return s.sendEvent(in, nil, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Resync{Resync: &regionv1.WatchResync{Reason: reason}}})
 }
 
 // sendEvent sends an event of an interest. p is the client's position after the event;
