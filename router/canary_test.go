@@ -1,10 +1,7 @@
 package router_test
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -13,7 +10,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router"
 )
@@ -29,55 +25,61 @@ func (w *world) dial(r *router.Router, role identity.Role, name string) routerv1
 	return routerv1.NewRouterServiceClient(conn)
 }
 
-// fragile watches the app web and answers each batch, until it gets a machine on trial: then it
-// hangs. It closes the returned channel once it has the first list.
-func fragile(t *testing.T, c routerv1.RouterServiceClient) <-chan struct{} {
+// hang connects a checking proxy of iad that answers no trial, and waits until the router lists it.
+func hang(t *testing.T, c routerv1.RouterServiceClient) {
 	t.Helper()
 	stream, err := c.Watch(t.Context(), grpc.WaitForReady(true))
 	if err != nil {
 		t.Fatal(err)
 	}
-	listed := make(chan struct{})
-	signal := sync.OnceFunc(func() { close(listed) })
-	go func() {
-		defer signal()
-		_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Answers: true, Checks: true, AnswerWithinMs: 5000}}})
-		_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: "web"}})
-		for {
-			msg, err := stream.Recv()
-			if err != nil || msg.GetOnTrial() {
-				return
-			}
-			if msg.GetAppSynced() != nil {
-				signal()
-			}
-			if end := msg.GetBatchEnd(); end != nil {
-				_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: end.GetBatch()}}})
-			}
-		}
-	}()
-	return listed
+	hello := &routerv1.WatchHello{Home: "iad", Check: &routerv1.CheckState{Checks: true}}
+	if err := stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := stream.Recv(); err != nil { // the router sends nothing before the proxy has joined
+		t.Fatal(err)
+	}
 }
 
-// heldWorld returns a router at which the app web waits, and a watcher that does not answer. Two
-// proxies have got its only machine, and hang.
-func heldWorld(t *testing.T) (w *world, r *router.Router, data string, silent *watcher) {
-	w = newWorld(t, "iad")
+// held is a router at which the only machine of web waits for a proxy of its home.
+type held struct {
+	*world
+	r       *router.Router
+	data    string
+	stop    func()
+	foreign *watcher
+}
+
+func heldWorld(t *testing.T) *held {
+	w := &held{world: newWorld(t, "iad"), data: t.TempDir()}
 	iad := w.regions["iad"]
+	iad.replace("web", "", "bad")
 	w.global.report("iad", "web")
-	data = t.TempDir()
-	c, r, _ := w.router(data, w.global.addr)
+	var c routerv1.RouterServiceClient
+	c, w.r, w.stop = w.router(w.data, w.global.addr)
 	ready(t, c, 1)
-	<-fragile(t, w.dial(r, identity.Client, "p1"))
-	<-fragile(t, w.dial(r, identity.Client, "p2"))
-	iad.change(func() { iad.apps["web"] = []*regionv1.Machine{iad.machine("web", "bad")} })
-	eventually(t, "a hold", func() bool { all := holds(t, c); return len(all) == 1 && len(all[0].GetProxies()) == 2 })
-	silent = watch(t, c, "web")
-	eventually(t, "the region is stale", func() bool { return silent.synced("web") != nil && silent.stands("web@iad") == "stale" })
-	if silent.complete("web") || len(silent.known()) > 0 {
-		t.Fatalf("during the wait: complete %t, machines %q", silent.complete("web"), silent.known())
+	hang(t, w.dial(w.r, identity.Client, "p1"))
+	w.awaitHold(t, c)
+	return w
+}
+
+func (w *held) awaitHold(t *testing.T, c routerv1.RouterServiceClient) {
+	t.Helper()
+	w.foreign = watch(t, c, "web")
+	eventually(t, "a hold", func() bool { return len(holds(t, c)) == 1 && w.foreign.stands("web@iad") == "stale" })
+	if w.foreign.complete("web") || len(w.foreign.known()) > 0 {
+		t.Fatalf("during the wait: complete %t, machines %q", w.foreign.complete("web"), w.foreign.known())
 	}
-	return w, r, data, silent
+}
+
+// restart starts the router again without the proxy, and returns an operator's client.
+func (w *held) restart(t *testing.T) routerv1.RouterServiceClient {
+	t.Helper()
+	w.stop()
+	var c routerv1.RouterServiceClient
+	c, w.r, w.stop = w.router(w.data, w.global.addr)
+	w.awaitHold(t, c)
+	return w.dial(w.r, identity.Operator, "someone")
 }
 
 func holds(t *testing.T, c routerv1.RouterServiceClient) []*routerv1.Hold {
@@ -90,47 +92,50 @@ func holds(t *testing.T, c routerv1.RouterServiceClient) []*routerv1.Hold {
 
 func TestOnlyAnOperatorReleasesAHold(t *testing.T) {
 	t.Parallel()
-	w, r, _, silent := heldWorld(t)
+	w := heldWorld(t)
 	release := func(role identity.Role, worker string) codes.Code {
-		_, err := w.dial(r, role, "someone").ReleaseHold(t.Context(), &routerv1.ReleaseHoldRequest{Region: "iad", Worker: worker}, grpc.WaitForReady(true))
+		_, err := w.dial(w.r, role, "someone").ReleaseHold(t.Context(), &routerv1.ReleaseHoldRequest{Region: "iad", Worker: worker}, grpc.WaitForReady(true))
 		return status.Code(err)
 	}
 	got := []codes.Code{release(identity.Client, "iad-w1"), release(identity.Operator, ""), release(identity.Operator, "iad-w2"), release(identity.Operator, "iad-w1")}
 	if want := []codes.Code{codes.PermissionDenied, codes.InvalidArgument, codes.NotFound, codes.OK}; !slices.Equal(got, want) {
 		t.Fatalf("releases: %v, want %v", got, want)
 	}
-	eventually(t, "the row has passed", func() bool { return slices.Contains(silent.known(), "iad/bad") && silent.stands("web@iad") == "live" })
+	eventually(t, "the row has passed", func() bool {
+		return slices.Contains(w.foreign.known(), "iad/bad") && w.foreign.stands("web@iad") == "live"
+	})
 }
 
 func TestTheControlFileSwitchesCanariesOff(t *testing.T) {
 	t.Parallel()
-	w, r, data, silent := heldWorld(t)
-	c := w.dial(r, identity.Client, "someone")
-	switches(t, c, data, "no_canary = true\n")
-	eventually(t, "the row has passed", func() bool { return slices.Contains(silent.known(), "iad/bad") && len(holds(t, c)) == 0 })
+	w := heldWorld(t)
+	c := w.dial(w.r, identity.Client, "someone")
+	switches(t, c, w.data, "no_canary = true\n")
+	eventually(t, "the row has passed", func() bool { return slices.Contains(w.foreign.known(), "iad/bad") && len(holds(t, c)) == 0 })
 }
 
-func TestARouterRemembersItsCanariesOverRestarts(t *testing.T) {
+func TestAHoldAndItsDenialOutlastRestarts(t *testing.T) {
 	t.Parallel()
-	w, data := newWorld(t, "iad"), t.TempDir()
-	w.global.report("iad", "web")
-	file := filepath.Join(data, "canaries.json")
-	if err := os.WriteFile(file, []byte(`[{"name":"cut off`), 0o600); err != nil {
+	w := heldWorld(t)
+	operator := w.restart(t)
+	if h := holds(t, operator)[0]; !slices.Equal(h.GetProxies(), []string{"p1"}) || h.GetDenied() {
+		t.Errorf("after the first restart: %v", h)
+	}
+	deny := &routerv1.DenyHoldRequest{Region: "iad", Worker: "iad-w1", Machine: "bad"}
+	if _, err := w.dial(w.r, identity.Client, "p2").DenyHold(t.Context(), deny, grpc.WaitForReady(true)); status.Code(err) != codes.PermissionDenied {
+		t.Errorf("a proxy denies a row: %v", err)
+	}
+	if _, err := operator.DenyHold(t.Context(), deny); err != nil {
 		t.Fatal(err)
 	}
-	c, r, stop := w.router(data, w.global.addr)
-	ready(t, c, 1)
-	<-fragile(t, w.dial(r, identity.Client, "p1"))
-	stop()
-	const want = `[{"name":"p1","apps":["web"]}]`
-	if got, err := os.ReadFile(file); string(got) != want {
-		t.Fatalf("after the first run: %s, %v", got, err)
+	operator = w.restart(t)
+	if h := holds(t, operator)[0]; !h.GetDenied() {
+		t.Errorf("after the second restart: %v", h)
 	}
-	_, _, stop = w.router(data, w.global.addr)
-	stop() // well within the 10 s for which it expects p1
-	if got, err := os.ReadFile(file); string(got) != want {
-		t.Errorf("after a run without p1: %s, %v", got, err)
+	if _, err := operator.ReleaseHold(t.Context(), &routerv1.ReleaseHoldRequest{Region: "iad", Worker: "iad-w1", Machine: "bad"}); err != nil {
+		t.Fatal(err)
 	}
+	eventually(t, "the row has passed", func() bool { return slices.Contains(w.foreign.known(), "iad/bad") })
 }
 
 func TestAWatchThatTheRouterEndsEndsAtOnce(t *testing.T) {

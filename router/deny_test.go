@@ -32,7 +32,7 @@ func switches(t *testing.T, c routerv1.RouterServiceClient, data, text string) {
 	})
 }
 
-func TestADeniedAppReachesNobodyUntilItIsAllowed(t *testing.T) {
+func TestADeniedAppGetsNoNewMachineAbroadUntilItIsAllowed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "iad")
 	r := w.regions["iad"]
@@ -47,12 +47,13 @@ func TestADeniedAppReachesNobodyUntilItIsAllowed(t *testing.T) {
 	eventually(t, "both apps are announced", func() bool { return got.synced("web") != nil && got.synced("api") != nil })
 
 	switches(t, c, data, "deny_app = [\"web\"]\n")
-	eventually(t, "the region is not asked for the app", func() bool { return r.interests("web") == 0 })
-	r.set("web", 2)
+	r.replace("web", "web-0", "new")
 	r.set("api", 2)
-	eventually(t, "the other app goes on", func() bool { return slices.Contains(got.known(), "iad/api-1") })
-	if k := got.known(); slices.Contains(k, "iad/web-1") || !slices.Contains(k, "iad/web-0") {
-		t.Errorf("the watcher of a denied app has %q, want what it had", k)
+	eventually(t, "the end passes, and the other app goes on", func() bool {
+		return len(holds(t, c)) == 1 && slices.Equal(got.known(), []string{"iad/api-0", "iad/api-1"})
+	})
+	if h := holds(t, c)[0]; h.GetMachine() != "new" || !h.GetDenied() {
+		t.Errorf("the router lists %v", h)
 	}
 	if _, err := c.Lookup(t.Context(), &routerv1.LookupRequest{App: "web"}); status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), data) {
 		t.Errorf("lookup: %v, want a refusal that names the file", err)
@@ -62,8 +63,7 @@ func TestADeniedAppReachesNobodyUntilItIsAllowed(t *testing.T) {
 	}
 
 	switches(t, c, data, "")
-	again := watchFrom(t, c, got, "web", "api")
-	eventually(t, "the next watch has what was missed", func() bool { return slices.Contains(again.known(), "iad/web-1") })
+	eventually(t, "the new machine passes", func() bool { return slices.Contains(got.known(), "iad/new") })
 }
 
 func TestServeLastGoodKeepsTheDirectory(t *testing.T) {

@@ -9,9 +9,9 @@
 //     not be asked is named, never left out.
 //   - A slow or broken region delays only answers about itself. Each region has
 //     its own connections, limits, circuit breaker, latency record, watch stream,
-//     lock and share of a canary's batches.
-//   - A row that crashes or hangs proxies costs two of them and delays only its own app,
-//     within the limits that package canary lists.
+//     lock and gate.
+//   - A row that crashes or hangs proxies stays in its region and delays only its own app,
+//     within the limits that package gate lists.
 //   - It keeps answering without any global node, also after a restart: it uses
 //     its last copy of the directory and says how old that is.
 //
@@ -20,7 +20,9 @@
 //
 //	directory  what the copy of the directory proves about a region
 //	plan       which regions to ask, and whether the answer is complete
-//	watch      one watch over many regions; below it the hub and the canary's rules
+//	watch      one watch over many regions; below it the hub and each region's gate
+//	follow     what keeps a machine that has ended or moved from returning; catalogs use it too
+//	content    the part of a row that needs a trial; likewise
 //	monitor    the fleet's health, history and summary
 //	web        the JSON API and the page, over HTTP
 //
@@ -29,9 +31,8 @@
 //	directorycopy          the copy of the directory, its follower of global nodes and its file
 //	regionclient           requests to regions: connections, limits, circuit breakers, hedging
 //	regionwatch            watch streams from regions, and the last known machines
-//	departure              what keeps a machine that has ended or moved from returning; it is pure, and catalogs use it too
 //	clientwatch            watch streams to clients, and the edges' reports
-//	canarykeeper           the canaries' timer and file, and the changes that are held back
+//	canarykeeper           the gates' timer and file, and the changes that are held back
 //	applookup              where an app runs, how healthy it is, and its history
 //	sqlquery, mergedfetch  SQL across regions, also for PostgreSQL's clients
 //	routetable             the edges' routes, and the operators' decisions about them

@@ -10,7 +10,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -52,7 +51,7 @@ func newWorld(t testing.TB, names ...string) *world {
 	ca := certtest.New(t, testFleet)
 	w := &world{t: t, host: loopback.Host(), ca: ca, dir: t.TempDir(), regions: map[string]*region{}}
 	for _, name := range names {
-		w.regions[name] = &region{name: name, apps: map[string][]*regionv1.Machine{}, moved: make(chan struct{}), onLine: name}
+		w.regions[name] = &region{name: name, apps: map[string][]*regionv1.Machine{}, moved: make(chan struct{})}
 		w.serveRegion(w.regions[name], w.host+":0")
 		w.regions[name].gateways = []*globalv1.Gateway{{Node: name + "-w1", Address: w.regions[name].addr}}
 	}
@@ -156,33 +155,7 @@ type region struct {
 	alarms    []string
 	watched   map[string]int // app → current interests
 	moved     chan struct{}
-	past      []map[string][]*regionv1.Machine // apps, before each change
-	begun     []string                         // app@position of every interest that was requested
-	onLine    string                           // prefix of its positions
-	ends      map[string]bool                  // apps for which a machine ends all the time
-}
-
-// position returns the region's current position.
-func (r *region) position() []byte { return fmt.Appendf(nil, "%s:%d", r.onLine, len(r.past)) }
-
-// at returns an app's machines at a position, and whether the region issued that position.
-func (r *region) at(app string, position []byte) (map[string]*regionv1.Machine, bool) {
-	line, n, ok := strings.Cut(string(position), ":")
-	i, err := strconv.Atoi(n)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !ok || err != nil || line != r.onLine || i > len(r.past) {
-		return nil, false
-	}
-	apps := r.apps
-	if i < len(r.past) {
-		apps = r.past[i]
-	}
-	out := map[string]*regionv1.Machine{}
-	for _, m := range apps[app] {
-		out[m.Id] = m
-	}
-	return out, true
+	ends      map[string]bool // apps for which a machine ends all the time
 }
 
 func (r *region) set(app string, n int) {
@@ -191,6 +164,15 @@ func (r *region) set(app string, n int) {
 		list = append(list, r.machine(app, fmt.Sprintf("%s-%d", app, i)))
 	}
 	r.change(func() { r.apps[app] = list })
+}
+
+// replace makes one change: a machine ends and another one starts.
+func (r *region) replace(app, gone, begins string) {
+	r.change(func() {
+		list := slices.Clone(r.apps[app])
+		list = slices.DeleteFunc(list, func(m *regionv1.Machine) bool { return m.Id == gone })
+		r.apps[app] = append(list, r.machine(app, begins))
+	})
 }
 
 func (r *region) machine(app, id string) *regionv1.Machine {
@@ -204,7 +186,6 @@ func (r *region) machine(app, id string) *regionv1.Machine {
 func (r *region) change(fn func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.past = append(r.past, maps.Clone(r.apps))
 	fn()
 	close(r.moved)
 	r.moved = make(chan struct{})
@@ -359,7 +340,7 @@ func (r *region) Watch(stream regionv1.RegionService_WatchServer) error {
 		}
 		routed()
 		for _, id := range slices.Sorted(maps.Keys(interests)) {
-			r.update(stream, id, interests[id], sent, false)
+			r.update(stream, id, interests[id], sent)
 		}
 		select {
 		case err := <-errs:
@@ -376,12 +357,7 @@ func (r *region) Watch(stream regionv1.RegionService_WatchServer) error {
 					continue
 				}
 				interests[p.Add.Id] = p.Add.GetApp()
-				if was, ok := r.at(p.Add.GetApp(), p.Add.GetPosition()); ok {
-					sent[p.Add.Id] = was
-					r.update(stream, p.Add.Id, p.Add.GetApp(), sent, true)
-				}
 				r.change(func() {
-					r.begun = append(r.begun, p.Add.GetApp()+"@"+string(p.Add.GetPosition()))
 					if r.watched == nil {
 						r.watched = map[string]int{}
 					}
@@ -397,9 +373,9 @@ func (r *region) Watch(stream regionv1.RegionService_WatchServer) error {
 }
 
 // update sends the machines that changed since the last call.
-func (r *region) update(stream regionv1.RegionService_WatchServer, id uint64, app string, sent map[uint64]map[string]*regionv1.Machine, resumed bool) {
+func (r *region) update(stream regionv1.RegionService_WatchServer, id uint64, app string, sent map[uint64]map[string]*regionv1.Machine) {
 	r.mu.Lock()
-	list, position := slices.Clone(r.apps[app]), r.position()
+	list := slices.Clone(r.apps[app])
 	r.mu.Unlock()
 	first := sent[id] == nil
 	if first {
@@ -420,13 +396,11 @@ func (r *region) update(stream regionv1.RegionService_WatchServer, id uint64, ap
 		}
 	}
 	sent[id] = now
-	if first || resumed {
+	if first {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
 	}
-	for i, ev := range out {
-		if ev.Interest = id; i == len(out)-1 {
-			ev.Position = position
-		}
+	for _, ev := range out {
+		ev.Interest = id
 		_ = stream.Send(ev)
 	}
 }

@@ -25,18 +25,9 @@ type watcher struct {
 	status   map[string]string            // app@region
 	announce map[string]*routerv1.AppSynced
 	covered  map[string]map[string]string // app → region → state when the app was announced, or the latest one since
-	events   int
-	told     []string          // "region event", machines and lists only
-	position map[string][]byte // app@region
 }
 
 func watch(t testing.TB, c routerv1.RouterServiceClient, apps ...string) *watcher {
-	t.Helper()
-	return watchFrom(t, c, nil, apps...)
-}
-
-// watchFrom resumes the watch of another watcher.
-func watchFrom(t testing.TB, c routerv1.RouterServiceClient, before *watcher, apps ...string) *watcher {
 	t.Helper()
 	ctx, hangUp := context.WithCancel(t.Context())
 	stream, err := c.Watch(ctx)
@@ -44,11 +35,8 @@ func watchFrom(t testing.TB, c routerv1.RouterServiceClient, before *watcher, ap
 		hangUp()
 		t.Fatal(err)
 	}
-	w := &watcher{stream: stream, hangUp: hangUp, ended: make(chan struct{}), machines: map[string]*regionv1.Machine{}, status: map[string]string{}, announce: map[string]*routerv1.AppSynced{}, covered: map[string]map[string]string{}, position: map[string][]byte{}}
+	w := &watcher{stream: stream, hangUp: hangUp, ended: make(chan struct{}), machines: map[string]*regionv1.Machine{}, status: map[string]string{}, announce: map[string]*routerv1.AppSynced{}, covered: map[string]map[string]string{}}
 	hello := &routerv1.WatchHello{Client: "test"}
-	if before != nil {
-		hello.Position = before.where()
-	}
 	w.send(t, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
 	for _, app := range apps {
 		w.send(t, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
@@ -76,23 +64,6 @@ func (w *watcher) send(t testing.TB, req *routerv1.WatchRequest) {
 func (w *watcher) take(resp *routerv1.WatchResponse) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.events++
-	place := resp.GetApp() + "@" + resp.GetRegion()
-	note := func(what string) {
-		w.told = append(w.told, resp.GetRegion()+" "+what)
-		delete(w.position, place)
-	}
-	switch e := resp.GetEvent().(type) {
-	case *routerv1.WatchResponse_Machine:
-		note("+" + e.Machine.GetId())
-	case *routerv1.WatchResponse_Gone:
-		note("-" + e.Gone.GetId())
-	case *routerv1.WatchResponse_Reset_:
-		note("reset")
-	}
-	if len(resp.GetPosition()) > 0 {
-		w.position[place] = resp.GetPosition()
-	}
 	switch e := resp.GetEvent().(type) {
 	case *routerv1.WatchResponse_Machine:
 		w.machines[resp.GetRegion()+"/"+e.Machine.GetId()] = e.Machine
@@ -110,27 +81,9 @@ func (w *watcher) take(resp *routerv1.WatchResponse) {
 	}
 }
 
-// where returns all positions that the watcher received.
-func (w *watcher) where() []byte {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	var out []byte
-	for _, place := range slices.Sorted(maps.Keys(w.position)) {
-		out = append(out, w.position[place]...)
-	}
-	return out
-}
-
-func (w *watcher) placed(place string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.position[place] != nil
-}
-
-func (w *watcher) wasTold() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.told)
+func (w *watcher) end() {
+	w.hangUp()
+	<-w.ended
 }
 
 func (w *watcher) known() []string {

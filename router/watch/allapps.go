@@ -50,7 +50,7 @@ func (s *Session) Watches(app fleet.App) bool { return s.apps[app] != nil }
 // of it now.
 func (s *Session) IsEmpty(app fleet.App) bool {
 	j := s.apps[app]
-	return j != nil && j.announced && len(j.claims.chunks) == 0
+	return j != nil && j.announced && j.claims.isEmpty()
 }
 
 // SendLeft tells the client that an app is not watched any more.

@@ -26,6 +26,9 @@ func (r *Region) Drain(buffer []Event, sub Subscriber, limit int, now instant.In
 	for ; q != nil && len(events) < limit; q = c.queue() {
 		app := (*q)[0]
 		if d, it := c.apps[app], r.interests[app]; it != nil {
+			if d.status || d.synced {
+				r.updateStatus(it, now) // the status that it gets may have changed since the last Tick
+			}
 			if events = r.drainMachines(events, sub, d, it, limit); len(d.keys) > 0 {
 				break // the next call goes on with this app
 			}

@@ -2,7 +2,6 @@ package watch_test
 
 import (
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -13,16 +12,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch/gate"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // left returns a region with one machine of web, which nobody watches any more.
 func left(t *testing.T) *watch.Region {
 	t.Helper()
-	r := watch.NewRegion("iad")
+	r := newRegion()
+	r.Connected()
 	r.Add(1, "web", at(0))
-	r.Connected(1, at(0))
 	feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 	r.Leave(1)
 	return r
@@ -46,20 +45,20 @@ func TestALostRegionIsToldAsItWasLast(t *testing.T) {
 			return r
 		}},
 		{"a gateway is slow to answer", func(r *watch.Region) *watch.Region {
-			r.Closed(at(0))
+			r.Lost("", at(0))
 			r.Add(2, "web", at(0))
 			r.ConnectLate(at(0))
 			return r
 		}},
 		{"after a restart of the router", func(r *watch.Region) *watch.Region {
-			next := watch.NewRegion("iad")
-			next.LoadLastKnown(r.LastKnown())
+			next := newRegion()
+			next.Load(r.Save())
 			next.Add(2, "web", at(0))
 			next.Lost("refused", at(0))
 			return next
 		}},
 		{"all nodes restarted with empty disks", func(r *watch.Region) *watch.Region {
-			r.Connected(2, at(0))
+			r.Connected()
 			r.Add(2, "web", at(0))
 			feed(t, r, unready, begin(2), synced(2))
 			return r
@@ -74,7 +73,7 @@ func TestALostRegionIsToldAsItWasLast(t *testing.T) {
 			if state, ids := reads(r, 3); state != coverage.Stale || !slices.Equal(ids, []string{"a"}) {
 				t.Errorf("for the next one: %v with %v", state, ids)
 			}
-			r.Connected(3, at(0))
+			r.Connected()
 			id := uint64(0)
 			for _, req := range r.TakeRequests() {
 				id = max(id, req.GetAdd().GetId())
@@ -114,13 +113,13 @@ func TestAnAppThatLeftIsForgotten(t *testing.T) {
 }
 
 func TestTheOldestAreForgottenFirst(t *testing.T) {
-	r := watch.NewRegion("iad")
+	r := newRegion()
 	machines := []packed.Machine{pack(&regionv1.Machine{Metadata: strings.Repeat("x", watch.MaxLastKnown/3)})}
 	for _, app := range []fleet.App{"old", "web", "api"} {
-		r.LoadLastKnown([]watch.LastKnown{{App: app, Machines: machines}})
+		r.Load(watch.Saved{Apps: []watch.LastKnown{{App: app, Machines: machines}}})
 	}
 	var apps []fleet.App
-	for _, l := range r.LastKnown() {
+	for _, l := range r.Save().Apps {
 		apps = append(apps, l.App)
 	}
 	if diff := cmp.Diff([]fleet.App{"web", "api"}, apps); diff != "" {
@@ -131,9 +130,9 @@ func TestTheOldestAreForgottenFirst(t *testing.T) {
 // A gateway that is not ready also sends machines. They arrive before its status says that
 // they may be incomplete.
 func TestAnUnreadyGatewayIsHeardOut(t *testing.T) {
-	r := watch.NewRegion("iad")
+	r := newRegion()
+	r.Connected()
 	r.Add(1, "web", at(0))
-	r.Connected(1, at(0))
 	pending := func() (out []bool) {
 		events, _ := r.Drain(nil, 1, all, at(0))
 		for _, e := range events {
@@ -153,24 +152,15 @@ func TestAnUnreadyGatewayIsHeardOut(t *testing.T) {
 
 // The machines of a stored file may be unsorted.
 func TestLastKnownMachinesNeedNoTrialInAnyOrder(t *testing.T) {
-	notes := func(known []watch.LastKnown) ([]canary.Note, *watch.Region) {
-		r := watch.NewRegion("iad")
-		r.LoadLastKnown(known)
-		if known != nil {
-			r.UseCanaries()
-		}
-		r.Add(1, "web", at(0))
-		r.Connected(1, at(0))
-		r.TakeNotes()
-		feed(t, r, ready, begin(1), machine(1, "a", 1), machine(1, "b", 1), machine(1, "c", 1), synced(1))
-		return r.TakeNotes(), r
-	}
-	_, before := notes(nil)
-	want, _ := notes(before.LastKnown())
-	reversed := before.LastKnown()
-	reversed[0].Machines = slices.Clone(reversed[0].Machines)
-	slices.Reverse(reversed[0].Machines)
-	if got, _ := notes(reversed); !reflect.DeepEqual(got, want) {
-		t.Errorf("notes for the canaries: %v, want %v", got, want)
+	saved := subscribed(t).Save()
+	slices.Reverse(saved.Apps[0].Machines)
+	r := newRegion()
+	r.Load(saved)
+	r.Gate.SetProxy(4, gate.Proxy{Name: "silent", Home: "iad", Works: true})
+	r.Connected()
+	r.Add(1, "web", at(0))
+	feed(t, r, ready, begin(1), machine(1, "a", 1), machine(1, "b", 2), machine(1, "new", 1), synced(1))
+	if _, ids := reads(r, 1); !slices.Equal(ids, []string{"a", "b"}) {
+		t.Errorf("a foreign subscriber has %q", ids)
 	}
 }

@@ -34,7 +34,7 @@ func (w *watched) told(now instant.Instant) (msgs []*routerv1.WatchResponse, don
 	events, _ := w.r.Drain(nil, w.sub, all, now)
 	w.Handle("iad", events)
 	w.Announce([]fleet.Region{"iad"}, 0, func(fleet.Region, fleet.App) directory.AppStatus { return runsIt }, now)
-	msgs = watch.Responses(w.TakeMessages())
+	msgs = responses(w.TakeMessages())
 	for _, m := range msgs {
 		if m.GetAppSynced() != nil {
 			done = m.GetAppSynced()
@@ -47,15 +47,15 @@ func (w *watched) told(now instant.Instant) (msgs []*routerv1.WatchResponse, don
 // the region is unreachable, as no stream has been tried yet.
 func TestRegionIsUnreachableOnlyAfterATryThatFailed(t *testing.T) {
 	for _, ended := range []string{"closed", "lost", "lost, and the last watcher left"} {
-		r := watch.NewRegion("iad")
+		r := newRegion()
+		r.Connected()
 		r.Add(1, "web", at(0))
-		r.Connected(1, at(0))
 		if ended == "lost, and the last watcher left" {
 			r.Lost("it went away", at(0))
 		}
 		r.Leave(1)
 		if ended == "closed" {
-			r.Closed(at(0))
+			r.Lost("", at(0))
 		} else {
 			r.Lost("it went away", at(0))
 		}
@@ -75,8 +75,8 @@ func TestRegionIsUnreachableOnlyAfterATryThatFailed(t *testing.T) {
 // its region sends nothing for two seconds, the app is announced without it.
 func TestAppIsAnnouncedOnceItsMachinesHaveCome(t *testing.T) {
 	for _, silent := range []bool{false, true} {
-		w := &watched{watch.NewSession(), watch.NewRegion("iad"), 1}
-		w.r.Connected(1, at(0))
+		w := &watched{watch.NewSession(), newRegion(), 1}
+		w.r.Connected()
 		w.begin(at(0))
 		feed(t, w.r, ready, begin(1))
 		now := time.Duration(0)
@@ -104,8 +104,8 @@ func TestAppIsAnnouncedOnceItsMachinesHaveCome(t *testing.T) {
 // While the brake holds a withdrawal, the region has the state Braked, even though its own
 // watch is live.
 func TestHeldWithdrawalShowsInAWatch(t *testing.T) {
-	w := &watched{watch.NewSession(), watch.NewRegion("iad"), 1}
-	w.r.Connected(1, at(0))
+	w := &watched{watch.NewSession(), newRegion(), 1}
+	w.r.Connected()
 	w.begin(at(0))
 	feed(t, w.r, ready, begin(1), synced(1))
 	if _, done := w.told(at(0)); !done.GetComplete() {

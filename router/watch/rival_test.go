@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -21,19 +20,23 @@ func onSpot(interest uint64, app, host, address string) *regionv1.WatchResponse 
 func TestAKeptMachineLosesItsSocketToAnotherAppOfASuccessor(t *testing.T) {
 	for name, rivalFirst := range map[string]bool{"the rival comes first": true, "the rival comes later": false} {
 		t.Run(name, func(t *testing.T) {
-			const web, api = 1, 2
 			g := newGateways(t)
 			g.Add(2, "api", at(0))
-			g.Connected(1, at(0))
-			feed(t, g.Region, status(clusterv1.CoverageState_COVERAGE_STATE_LIVE), begin(web),
+			connect := func() (api, web uint64) {
+				g.Connected()
+				requests := g.TakeRequests()
+				return requests[0].GetAdd().GetId(), requests[1].GetAdd().GetId()
+			}
+			_, web := connect()
+			feed(t, g.Region, ready, begin(web),
 				onSpot(web, "web", "a", "x"), onSpot(web, "web", "b", "y"), onSpot(web, "web", "c", "z"), synced(web))
 
-			g.Connected(2, at(0))
+			api, web := connect()
 			suspect := onSpot(api, "api", "e", "y")
 			suspect.GetMachine().Suspect = true
 			ofAPI := []*regionv1.WatchResponse{begin(api), onSpot(api, "api", "d", "x"), suspect, synced(api)}
 			ofWeb := []*regionv1.WatchResponse{begin(web), onSpot(web, "web", "f", "z"), synced(web)}
-			feed(t, g.Region, status(clusterv1.CoverageState_COVERAGE_STATE_STALE))
+			feed(t, g.Region, unready)
 			if rivalFirst {
 				feed(t, g.Region, append(ofAPI, ofWeb...)...)
 			} else {

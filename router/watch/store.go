@@ -15,6 +15,8 @@ import (
 // row is a gateway's version of a machine. It implements follow.Row.
 type row entry
 
+func (r row) Addresses() []string { return r.Machine.Unpack().GetAddresses() }
+
 func (r row) Sockets() []evidence.Socket { return evidence.SocketsOf(r.Machine.Unpack()) }
 
 func (r row) Confirmed() bool {

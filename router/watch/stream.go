@@ -84,6 +84,9 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, machine packed.Machine, now
 			it.fault = err.Error()
 			it.whole = false
 		}
+		if !it.open {
+			r.queueStatus(it, it.subscribers) // they wait for a long list only while it grows
+		}
 	case *regionv1.WatchResponse_Gone:
 		if k := (Key{Worker: fleet.Worker(e.Gone.GetWorker()), ID: fleet.MachineID(e.Gone.GetId())}); k.IsValid() {
 			r.follower.Gone(store{r, it}, k, at, e.Gone.GetEnded())
@@ -136,6 +139,11 @@ func (r *Region) reconcile(it *interest, now instant.Instant) {
 		r.Gate.Listed(it.app)
 		for _, sub := range it.subscribers {
 			r.outboxes.statusOf(it, sub).synced = true
+		}
+		if it.open { // their first list had old positions, which they may have rejected
+			for _, sub := range it.unsynced {
+				r.queueList(it, sub)
+			}
 		}
 	}
 	r.updateStatus(it, now)

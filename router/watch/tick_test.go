@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // lastStatus drains the events of a subscriber and returns the last status among them.
@@ -26,14 +27,14 @@ func lastStatus(t *testing.T, r *watch.Region, sub watch.Subscriber, now time.Du
 
 func confirm(t *testing.T, r *watch.Region, now time.Duration) {
 	t.Helper()
-	if err := r.Handle(ready, at(now)); err != nil {
+	if err := r.Handle(ready, packed.None, at(now)); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestAQuietAppAgesFromTheGatewaysLastStatus(t *testing.T) {
 	r := subscribed(t)
-	kinds(r, 1, 0)
+	r.Drain(nil, 1, all, at(0))
 	confirm(t, r, time.Minute)
 	silence := coverage.MaxAge + time.Second
 	r.Tick(at(time.Minute + silence))

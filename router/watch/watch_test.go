@@ -43,6 +43,10 @@ func synced(id uint64) *regionv1.WatchResponse {
 	return &regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}}
 }
 
+func resync(id uint64) *regionv1.WatchResponse {
+	return &regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Resync{Resync: &regionv1.WatchResync{}}}
+}
+
 func pack(m *regionv1.Machine) packed.Machine {
 	p, _ := packed.Pack(m) // the machines of these tests are valid
 	return p
@@ -64,10 +68,37 @@ func gone(id uint64, name string, ended bool) *regionv1.WatchResponse {
 func feed(t *testing.T, r *watch.Region, msgs ...*regionv1.WatchResponse) {
 	t.Helper()
 	for _, m := range msgs {
-		if err := r.Handle(m, at(0)); err != nil {
+		if err := r.Handle(m, packed.None, at(0)); err != nil {
 			t.Fatal(err)
 		}
 	}
+}
+
+// newRegion returns a region that the subscribers 1 to 4 have joined from abroad.
+func newRegion() *watch.Region {
+	r := watch.NewRegion("iad")
+	for sub := range watch.Subscriber(4) {
+		r.Join(sub+1, false)
+	}
+	return r
+}
+
+// subscribed returns a region that has got the machines a and b for subscriber 1.
+func subscribed(t *testing.T) *watch.Region {
+	t.Helper()
+	r := newRegion()
+	r.Connected()
+	r.Add(1, "web", at(0))
+	feed(t, r, ready, begin(1), machine(1, "a", 1), machine(1, "b", 1), synced(1))
+	r.TakeRequests()
+	return r
+}
+
+func responses(messages []watch.Message) (out []*routerv1.WatchResponse) {
+	for _, m := range messages {
+		out = append(out, m.Response())
+	}
+	return out
 }
 
 // reader stores what a subscriber receives.
@@ -121,8 +152,8 @@ func requests(r *watch.Region) []string {
 }
 
 func TestInterestLivesAsLongAsItsWatchers(t *testing.T) {
-	r := watch.NewRegion("iad")
-	r.Connected(1, at(0))
+	r := newRegion()
+	r.Connected()
 	r.Add(1, "web", at(0))
 	r.Add(2, "web", at(0))
 	if diff := cmp.Diff([]string{"add 1"}, requests(r)); diff != "" {
@@ -141,31 +172,6 @@ func TestInterestLivesAsLongAsItsWatchers(t *testing.T) {
 	}
 }
 
-func TestEveryStreamAsksAgainFromWhereItStood(t *testing.T) {
-	r := watch.NewRegion("iad")
-	r.Add(1, "web", at(0))
-	r.Connected(1, at(0))
-	r.TakeRequests()
-	m := machine(1, "a", 1)
-	m.Position = []byte("p1")
-	feed(t, r, begin(1), m, synced(1), ready)
-	r.Lost("gone", at(0))
-	r.Connected(1, at(0))
-	reqs := r.TakeRequests()
-	if len(reqs) != 1 || string(reqs[0].GetAdd().GetPosition()) != "p1" {
-		t.Errorf("%v", reqs)
-	}
-	var c reader
-	feed(t, r, ready, synced(1)) // resumed: no snapshot
-	c.read(r, 1, all)
-	if diff := cmp.Diff(map[string]uint64{"a": 1}, c.machines); diff != "" {
-		t.Error(diff)
-	}
-	if c.state != coverage.Live {
-		t.Errorf("state %v", c.state)
-	}
-}
-
 func TestWhoMayTakeAMachineAway(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -173,22 +179,26 @@ func TestWhoMayTakeAMachineAway(t *testing.T) {
 		want []string
 		reqs []string
 	}{
-		{"a complete snapshot of a ready gateway", []*regionv1.WatchResponse{ready, begin(1), machine(1, "b", 1), synced(1)}, []string{"b"}, nil},
-		{"a snapshot that is not complete", []*regionv1.WatchResponse{ready, begin(1), machine(1, "b", 1)}, []string{"a", "b"}, nil},
-		{"an unready gateway", []*regionv1.WatchResponse{unready, begin(1), synced(1)}, []string{"a"}, nil},
-		{"its becoming ready, before a new snapshot", []*regionv1.WatchResponse{unready, begin(1), synced(1), ready}, []string{"a"}, []string{"remove 1", "add 2"}},
-		{"that snapshot", []*regionv1.WatchResponse{unready, begin(1), synced(1), ready, begin(2), synced(2)}, []string{}, []string{"remove 1", "add 2"}},
-		{"its owner, by an unready gateway", []*regionv1.WatchResponse{unready, gone(1, "a", true)}, []string{}, nil},
-		{"an unready gateway that lost sight of it", []*regionv1.WatchResponse{unready, gone(1, "a", false)}, []string{"a"}, nil},
-		{"a ready one that says it is none of the app", []*regionv1.WatchResponse{ready, gone(1, "a", false)}, []string{}, nil},
+		{"a complete snapshot of a ready gateway", []*regionv1.WatchResponse{ready, begin(2), machine(2, "b", 1), synced(2)}, []string{"b"}, nil},
+		{"a snapshot that is not complete", []*regionv1.WatchResponse{ready, begin(2), machine(2, "b", 1)}, []string{"a", "b"}, nil},
+		{"an unready gateway", []*regionv1.WatchResponse{unready, begin(2), synced(2)}, []string{"a"}, nil},
+		{"its becoming ready, before a new snapshot", []*regionv1.WatchResponse{unready, begin(2), synced(2), ready}, []string{"a"}, []string{"remove 2", "add 3"}},
+		{"that snapshot", []*regionv1.WatchResponse{unready, begin(2), synced(2), ready, begin(3), synced(3)}, []string{}, []string{"remove 2", "add 3"}},
+		{"its owner, by an unready gateway", []*regionv1.WatchResponse{unready, gone(2, "a", true)}, []string{}, nil},
+		{"an unready gateway that lost sight of it", []*regionv1.WatchResponse{unready, gone(2, "a", false)}, []string{"a"}, nil},
+		{"a ready one that says it is none of the app", []*regionv1.WatchResponse{ready, begin(2), machine(2, "a", 1), synced(2), gone(2, "a", false)}, []string{}, nil},
+		{"a snapshot after a resync", []*regionv1.WatchResponse{ready, begin(2), machine(2, "a", 1), synced(2), resync(2), begin(2), synced(2)}, []string{}, nil},
+		{"a gateway that lost sight of it, and is ready again", []*regionv1.WatchResponse{
+			ready, begin(2), machine(2, "a", 1), synced(2), unready, gone(2, "a", false), ready, begin(3), synced(3),
+		}, []string{}, []string{"remove 2", "add 3"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := watch.NewRegion("iad")
+			r := newRegion()
+			r.Connected()
 			r.Add(1, "web", at(0))
-			r.Connected(1, at(0))
 			feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 			r.Lost("killed", at(0))
-			r.Connected(1, at(0))
+			r.Connected()
 			r.TakeRequests()
 			var c reader
 			feed(t, r, tc.msgs...)
@@ -204,9 +214,9 @@ func TestWhoMayTakeAMachineAway(t *testing.T) {
 }
 
 func TestSlowSubscriberOwesOneEventPerMachine(t *testing.T) {
-	r := watch.NewRegion("iad")
+	r := newRegion()
+	r.Connected()
 	r.Add(1, "web", at(0))
-	r.Connected(1, at(0))
 	feed(t, r, ready, begin(1), synced(1))
 	var c reader
 	c.read(r, 1, all)
@@ -221,9 +231,9 @@ func TestSlowSubscriberOwesOneEventPerMachine(t *testing.T) {
 }
 
 func TestIdenticalMachineIsNoEvent(t *testing.T) {
-	r := watch.NewRegion("iad")
+	r := newRegion()
+	r.Connected()
 	r.Add(1, "web", at(0))
-	r.Connected(1, at(0))
 	feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 	var c reader
 	c.read(r, 1, all)
@@ -236,15 +246,15 @@ func TestIdenticalMachineIsNoEvent(t *testing.T) {
 }
 
 func TestMalformedMessageMarksItsApp(t *testing.T) {
-	r := watch.NewRegion("iad")
+	r := newRegion()
+	r.Connected()
 	r.Add(1, "web", at(0))
 	r.Add(1, "db", at(0))
-	r.Connected(1, at(0))
 	feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 	bad := machine(1, "b", 1)
 	bad.GetMachine().App = "db"
 	for _, m := range []*regionv1.WatchResponse{bad, machine(1, "", 1), {Interest: 1, Event: &regionv1.WatchResponse_Machine{}}} {
-		if err := r.Handle(m, at(0)); err == nil {
+		if err := r.Handle(m, packed.None, at(0)); err == nil {
 			t.Errorf("%v was taken", m)
 		}
 	}
@@ -254,7 +264,7 @@ func TestMalformedMessageMarksItsApp(t *testing.T) {
 		t.Error("what was good went with it")
 	}
 	for _, m := range []*regionv1.WatchResponse{{}, {Interest: 99}, {Interest: 1}, {Interest: 1, Event: &regionv1.WatchResponse_Gone{}}} {
-		_ = r.Handle(m, at(0)) // an invalid message must not cause a panic
+		_ = r.Handle(m, packed.None, at(0)) // an invalid message must not cause a panic
 	}
 }
 
@@ -264,17 +274,17 @@ func TestMalformedMessageMarksItsApp(t *testing.T) {
 func TestReadersConvergeInRandomHistories(t *testing.T) {
 	for seed := range seeded.Range(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 3))
-		r := watch.NewRegion("iad")
+		r := newRegion()
 		readers := map[watch.Subscriber]*reader{1: {}, 2: {}}
 		truth := map[string]uint64{}
 		var id uint64
 		connected := false
 		snapshot := func() {
-			_ = r.Handle(begin(id), at(0))
+			_ = r.Handle(begin(id), packed.None, at(0))
 			for _, m := range slices.Sorted(maps.Keys(truth)) {
-				_ = r.Handle(machine(id, m, truth[m]), at(0))
+				_ = r.Handle(machine(id, m, truth[m]), packed.None, at(0))
 			}
-			_ = r.Handle(synced(id), at(0))
+			_ = r.Handle(synced(id), packed.None, at(0))
 		}
 		answer := func() { // the region answers the requests
 			for _, req := range r.TakeRequests() {
@@ -291,9 +301,9 @@ func TestReadersConvergeInRandomHistories(t *testing.T) {
 			name := fmt.Sprint("m", rng.IntN(5))
 			switch rng.IntN(8) {
 			case 0:
-				r.Connected(1, at(0))
+				r.Connected()
 				connected = true
-				_ = r.Handle([]*regionv1.WatchResponse{ready, unready}[rng.IntN(2)], at(0))
+				_ = r.Handle([]*regionv1.WatchResponse{ready, unready}[rng.IntN(2)], packed.None, at(0))
 				answer()
 			case 1:
 				r.Lost("cut", at(0))
@@ -301,16 +311,16 @@ func TestReadersConvergeInRandomHistories(t *testing.T) {
 			case 2, 3:
 				truth[name] = uint64(rng.IntN(1000))
 				if connected {
-					_ = r.Handle(machine(id, name, truth[name]), at(0))
+					_ = r.Handle(machine(id, name, truth[name]), packed.None, at(0))
 				}
 			case 4:
 				delete(truth, name)
 				if connected {
-					_ = r.Handle(gone(id, name, rng.IntN(2) == 0), at(0))
+					_ = r.Handle(gone(id, name, rng.IntN(2) == 0), packed.None, at(0))
 				}
 			case 5:
 				if connected {
-					_ = r.Handle([]*regionv1.WatchResponse{ready, unready}[rng.IntN(2)], at(0))
+					_ = r.Handle([]*regionv1.WatchResponse{ready, unready}[rng.IntN(2)], packed.None, at(0))
 					answer()
 				}
 			default:
@@ -319,8 +329,8 @@ func TestReadersConvergeInRandomHistories(t *testing.T) {
 			}
 		}
 		r.Lost("end", at(0))
-		r.Connected(1, at(0))
-		_ = r.Handle(ready, at(0))
+		r.Connected()
+		_ = r.Handle(ready, packed.None, at(0))
 		answer()
 		answer()
 		for sub, c := range readers {
@@ -347,7 +357,7 @@ func marks(region fleet.Region, class int, s coverage.State) directory.AppStatus
 // told returns the messages that a client got, in short.
 func told(s *watch.Session) []string {
 	var out []string
-	for _, resp := range watch.Responses(s.TakeMessages()) {
+	for _, resp := range responses(s.TakeMessages()) {
 		what := ""
 		switch e := resp.GetEvent().(type) {
 		case *routerv1.WatchResponse_Machine:

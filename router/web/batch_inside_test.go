@@ -47,8 +47,8 @@ func TestABatchEndsOnceHoweverManyChangesItHas(t *testing.T) {
 
 func TestEveryEventOfAWatchIsDescribed(t *testing.T) {
 	described := map[string]bool{ // these are not sent over HTTP
-		"bookmark": true, "batch_end": true, "held": true, "region_list": true, "route_decisions": true, "route_query": true,
-		"verdicts": true, "bundle": true,
+		"bookmark": true, "held": true, "region_list": true, "route_decisions": true, "route_query": true,
+		"trial": true, "release": true, "other_routers": true, "bundle": true,
 	}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[watched]()) {
 		described[f.Tag.Get("json")] = true

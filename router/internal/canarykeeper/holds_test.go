@@ -14,13 +14,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/follow"
+	"github.com/firebreak-dev/firebreak/router/watch/gate"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
-func holdOf(id fleet.MachineID) canary.Hold {
-	row := canary.Row{Topic: canary.Topic{Region: "iad", App: "web"}, Worker: "w1", ID: id}
-	return canary.Hold{Change: canary.Change{Row: row}, Proxies: []string{"p1", "p2"}}
+func holdOf(id fleet.MachineID) gate.Hold {
+	return gate.Hold{Region: "iad", App: "web", Key: follow.Key{Worker: "w1", ID: id}, Proxies: []string{"p1", "p2"}, Waits: true}
 }
 
 func commandsOf(a alarm.Finding) (out []string) {
@@ -35,7 +35,7 @@ func commandsOf(a alarm.Finding) (out []string) {
 // A worker chooses the id of its machine, and the page offers the commands of an alarm.
 func TestAMachineIDIsNoCommandOfTheAlarm(t *testing.T) {
 	const id = "{app} firebreak canary deny ams/other "
-	a := holdAlarm([]canary.Hold{holdOf(id)}, time.Time{})
+	a := holdAlarm([]gate.Hold{holdOf(id)}, time.Time{})
 	want := []string{"firebreak canary deny iad/w1", "firebreak canary release iad/w1"}
 	if got := commandsOf(a); !slices.Equal(got, want) || !strings.Contains(a.Text, id) || !strings.Contains(a.Text, "p1 and p2") {
 		t.Errorf("alarm %q offers %q", a.Text, got)
@@ -46,14 +46,14 @@ func TestAnAlarmSaysIfTheProxiesAtHomeHaveTheChange(t *testing.T) {
 	for _, atHome := range []bool{false, true} {
 		h := holdOf("m1")
 		h.AtHome = atHome
-		if a := holdAlarm([]canary.Hold{h}, time.Time{}); strings.Contains(a.Text, "whose home is iad already have") != atHome {
+		if a := holdAlarm([]gate.Hold{h}, time.Time{}); strings.Contains(a.Text, "whose home is iad load its changes") != atHome {
 			t.Errorf("at home %t: %s", atHome, a.Text)
 		}
 	}
 }
 
 func TestAnAlarmBlamesNoneOfSeveralMachines(t *testing.T) {
-	a := holdAlarm([]canary.Hold{holdOf("m1"), holdOf("m2")}, time.Time{})
+	a := holdAlarm([]gate.Hold{holdOf("m1"), holdOf("m2")}, time.Time{})
 	if got := commandsOf(a); !slices.Equal(got, []string{"firebreak canary list"}) || strings.Contains(a.Text, "m1") {
 		t.Errorf("alarm %q offers %q", a.Text, got)
 	}
@@ -65,7 +65,7 @@ func TestADamagedFileOfHoldsIsAWarningForAnHour(t *testing.T) {
 		start := func() *Keeper {
 			h := hub.New(hub.Config{Now: func() instant.Instant { return instant.Instant{} }})
 			k := NewKeeper(Config{Hub: h, Start: time.Now(), Logger: slog.New(slog.DiscardHandler)})
-			k.OpenHoldsFile(file)
+			k.OpenFile(file)
 			return k
 		}
 		if got := start().Warnings(); len(got) > 0 {

@@ -26,9 +26,6 @@ func randomMessages(t *testing.T, r *rand.Rand) (out []watch.Message) {
 	for i := range 1000 {
 		m := watch.Message{App: fleet.App(fmt.Sprint("app", i/20)), Region: "iad", OnTrial: r.IntN(9) == 0}
 		m.AsOf = claim.Position{Boot: r.Uint64N(2), Sequence: r.Uint64() >> r.IntN(70)}
-		if r.IntN(9) == 0 {
-			m.Position = []byte{byte(i)}
-		}
 		var err error
 		if r.IntN(9) == 0 {
 			m.Other = &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Synced{Synced: &routerv1.RegionSynced{}}}

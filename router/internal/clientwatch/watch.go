@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -25,8 +24,6 @@ const (
 	// trial may come behind thousands of apps.
 	watchRequests     = 1024
 	watchRequestBytes = rpc.MaxMessage
-
-	maxFailureBytes = 256
 )
 
 // clientWatch is the stream of one client. Only run uses it.
@@ -74,7 +71,6 @@ func (s *Server) Watch(stream routerv1.RouterService_WatchServer) error {
 	if w.reader {
 		hello.Check = nil
 	}
-	clipFailure(hello.GetCheck())
 	w.client = s.cfg.Hub.Join(hub.Connection{
 		Hello: hello, Name: peer.Name,
 		Wake: func() { wakeup.Send(w.wakeup) }, Subscribed: func() { w.transit.Subscribed(time.Now()) },
@@ -197,16 +193,8 @@ func (w *clientWatch) handle(req *routerv1.WatchRequest) error {
 		if region, sample, ok := w.transit.Confirmed(time.Now()); ok {
 			w.server.cfg.Metrics.timed(region, sample)
 		}
-	case *routerv1.WatchRequest_Check:
-		clipFailure(part.Check)
 	}
 	return w.client.Handle(req)
-}
-
-func clipFailure(state *routerv1.CheckState) {
-	if state != nil {
-		state.Failure = printable.Clip(state.GetFailure(), maxFailureBytes)
-	}
 }
 
 func watchError(err error) error {

@@ -75,7 +75,7 @@ func serveWatches(c *directorycopy.Copy, now func() instant.Instant) (_ *clientw
 	log := slog.New(slog.DiscardHandler)
 	meter := new(transit.Meter)
 	h := hub.New(hub.Config{
-		Directory: c.ForHub(), Now: now, NoCanary: true, NewLock: func() hub.Locker { return new(sync.Mutex) },
+		Directory: c.ForHub(), Now: now, NewLock: func() hub.Locker { return new(sync.Mutex) },
 		Feed: func(region fleet.Region) *hub.Feed { return watches.Feed(region) },
 	})
 	regions := regionclient.NewPool(regionclient.Config{
@@ -88,8 +88,7 @@ func serveWatches(c *directorycopy.Copy, now func() instant.Instant) (_ *clientw
 	return clientwatch.NewServer(clientwatch.Config{
 		Hub: h, Transit: meter, Decisions: new(routetable.Decisions),
 		Metrics: clientwatch.Metrics{
-			Watches:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "watches"}),
-			Positions: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "positions"}, []string{"result"}),
+			Watches: prometheus.NewGauge(prometheus.GaugeOpts{Name: "watches"}),
 		},
 	}), watches
 }

@@ -3,17 +3,14 @@ package regionwatch
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/hex"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/zeebo/xxh3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -31,10 +28,10 @@ func packAll(machines ...*regionv1.Machine) (out []packed.Machine) {
 // machinesBody returns a file of three apps, without its checksum.
 func machinesBody() []byte {
 	two := packAll(&regionv1.Machine{Id: "m1"}, &regionv1.Machine{Id: "m2"})
-	file := encodeMachines("test", machinesFile{regions: map[fleet.Region][]watch.LastKnown{
-		"iad": {{App: "web", Machines: two}, {App: "api", Machines: two}},
-		"ams": {{App: "web", Machines: two}},
-	}})
+	file := encodeMachines("test", machinesFile{regions: map[fleet.Region]watch.Saved{
+		"iad": {Apps: []watch.LastKnown{{App: "web", Machines: two}, {App: "api", Machines: two}}, Marks: []byte("some")},
+		"ams": {Apps: []watch.LastKnown{{App: "web", Machines: two}}},
+	}, removals: map[fleet.Region]int64{"iad": 7}})
 	return file[:len(file)-8]
 }
 
@@ -42,43 +39,43 @@ func sealed(body []byte) []byte {
 	return binary.BigEndian.AppendUint64(body[:len(body):len(body)], xxh3.Hash(body))
 }
 
-// Other releases read the file.
+// Parts of a stored file: machine m1 of web in iad, a removal of lax, and a section that the reader skips.
+const (
+	storedMachines  = "firebreak machines 1\n\x04test\x01\x03iad\x01\x03web\x80\xe0\x91\xe1\xb1\xbe\xce\x97\x2f\x01\x04\x12\x02m1"
+	storedRemovals  = "removals\n\x01\x03lax\x0e"
+	storedPositions = "positions 1\n\x01\x03\x07\x01\x03iad\x04some"
+)
+
 func TestTheFileOfMachinesKeepsItsBytes(t *testing.T) {
-	const want = "66697265627265616b206d616368696e657320310a04746573740103696164010377656280e091e1b1bece972f010412" +
-		"026d31612551d8945bdea8"
-	at := instant.Of(time.Unix(1_700_000_000, 0), 0)
-	known := map[fleet.Region][]watch.LastKnown{"iad": {{App: "web", At: at, Machines: packAll(&regionv1.Machine{Id: "m1"})}}}
-	if got := hex.EncodeToString(encodeMachines("test", machinesFile{regions: known})); got != want {
-		t.Errorf("got %s", got)
+	web := watch.LastKnown{App: "web", At: instant.Of(time.Unix(1_700_000_000, 0), 0), Machines: packAll(&regionv1.Machine{Id: "m1"})}
+	got := encodeMachines("test", machinesFile{
+		regions:  map[fleet.Region]watch.Saved{"iad": {Apps: []watch.LastKnown{web}, Marks: []byte("some")}},
+		removals: map[fleet.Region]int64{"lax": 7},
+	})
+	if !bytes.Equal(got, sealed([]byte(storedMachines+storedRemovals+"marks 1\n\x04some"))) {
+		t.Errorf("got %q", got)
 	}
 }
 
-// A stored file may have a number for each app after the machines.
-func TestAFileOfMachinesWithTrailingNumbersOpensWhole(t *testing.T) {
-	all, err := decodeMachines(sealed(append(machinesBody(), 2, 1, 0)), "test", instant.Instant{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := [3]int{len(all.regions["ams"][0].Machines), len(all.regions["iad"][0].Machines), len(all.regions["iad"][1].Machines)}; got != [3]int{2, 2, 2} {
-		t.Errorf("machines: %v", got)
-	}
-}
-
-func TestPositionsAndDeparturesFollowAllThatThePreviousReleaseReads(t *testing.T) {
-	one := packAll(&regionv1.Machine{Id: "m1"})
-	want := machinesFile{regions: map[fleet.Region][]watch.LastKnown{
-		"iad": {{App: "web", Machines: one}, {App: "api", Machines: one}}, "ams": {{App: "web", Machines: one}}, "nrt": nil,
-	}}
-	before := encodeMachines("test", want)
-	want.regions["iad"][1].AsOf = []claim.Position{{Boot: 3, Sequence: 7}}
-	want.departures = map[fleet.Region][]byte{"nrt": []byte("some")}
-	file := encodeMachines("test", want)
-	if !bytes.HasPrefix(file, before[:len(before)-8]) {
-		t.Error("the machines have other bytes")
-	}
-	got, err := decodeMachines(file, "test", instant.Instant{})
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(machinesFile{}), cmpopts.IgnoreFields(watch.LastKnown{}, "At")); err != nil || diff != "" {
-		t.Errorf("error %v (-want +got):\n%s", err, diff)
+func TestAStoredFileOpensWhateverFollowsItsMachines(t *testing.T) {
+	for rest, want := range map[string]struct {
+		removal int64
+		marks   string
+	}{
+		"":                                   {},
+		"\x02":                               {},
+		storedPositions:                      {},
+		storedRemovals + storedPositions:     {removal: 7},
+		storedRemovals + "marks 1\n\x04some": {7, "some"},
+	} {
+		got, err := decodeMachines(sealed([]byte(storedMachines+rest)), "test", instant.Instant{})
+		iad := got.regions["iad"]
+		if err != nil || len(iad.Apps) != 1 || !slices.Equal(iad.Apps[0].Machines, packAll(&regionv1.Machine{Id: "m1"})) {
+			t.Errorf("%q: got %v, %v", rest, iad.Apps, err)
+		}
+		if got.removals["lax"] != want.removal || string(iad.Marks) != want.marks {
+			t.Errorf("%q: got the removals %v and the marks %q", rest, got.removals, iad.Marks)
+		}
 	}
 }
 
@@ -92,12 +89,7 @@ func TestTheFileOfMachinesKeepsTheRemovals(t *testing.T) {
 
 func FuzzDecodeMachines(f *testing.F) {
 	f.Add(machinesBody())
-	whole := encodeMachines("test", machinesFile{
-		regions:    map[fleet.Region][]watch.LastKnown{"iad": {{App: "web", Machines: packAll(&regionv1.Machine{Id: "m1"}), AsOf: []claim.Position{{Boot: 3, Sequence: 7}}}}},
-		removals:   map[fleet.Region]int64{"iad": 7},
-		departures: map[fleet.Region][]byte{"iad": []byte("some")},
-	})
-	f.Add(whole[:len(whole)-8])
+	f.Add([]byte(storedMachines + storedRemovals + storedPositions))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if all, err := decodeMachines(sealed(body), "test", instant.Instant{}); err != nil && all.regions != nil {
 			t.Errorf("machines beside the error %v", err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/content"
 	"github.com/firebreak-dev/firebreak/router/follow"
@@ -13,8 +14,10 @@ import (
 )
 
 const (
-	maxWithheld  = 1000 // rows that a proxy may report
-	rowsPerTrial = 1024 // in one message
+	maxWithheld     = 1000                   // rows that a proxy may report
+	maxAgeMs        = 365 * 24 * 3600 * 1000 // of such a row; a much higher one would overflow
+	maxFailureBytes = 256
+	rowsPerTrial    = 1024 // in one message
 )
 
 // checker connects a client that answers trials to the gates. The methods of a nil checker do nothing.
@@ -35,16 +38,27 @@ func (k *checker) setState(state *routerv1.CheckState) {
 	now := c.hub.cfg.Now().Mono
 	k.hasProxy = k.hasProxy || state.GetChecks()
 	k.works = state.GetChecks() && !state.GetLate() && state.GetFailure() == ""
-	k.withheld = map[fleet.Region][]gate.Withheld{}
-	for _, row := range state.GetWithheld()[:min(len(state.GetWithheld()), maxWithheld)] {
-		one := gate.Withheld{App: fleet.App(row.GetApp()), Key: keyOf(row), Since: now - time.Duration(max(row.GetAgeMs(), 0))*time.Millisecond}
-		if region := fleet.Region(row.GetRegion()); one.IsValid() && one.App.Check() == nil {
-			k.withheld[region] = append(k.withheld[region], one)
+	k.withheld = withheldRows(state.GetWithheld(), now)
+	k.joined = map[fleet.Region]bool{}
+	withoutRows := &routerv1.CheckState{
+		Checks: state.GetChecks(), Late: state.GetLate(), Failure: printable.Clip(state.GetFailure(), maxFailureBytes),
+		CheckUs: state.GetCheckUs(), WithinMs: state.GetWithinMs(),
+	}
+	c.inbox.setProxy(Proxy{Name: c.name, Home: c.home, State: withoutRows}, now)
+	k.joinRegions()
+}
+
+// withheldRows returns the valid ones of the first maxWithheld rows, by region.
+func withheldRows(rows []*routerv1.WithheldRow, now time.Duration) map[fleet.Region][]gate.Withheld {
+	out := map[fleet.Region][]gate.Withheld{}
+	for _, row := range rows[:min(len(rows), maxWithheld)] {
+		age := time.Duration(min(max(row.GetAgeMs(), 0), maxAgeMs)) * time.Millisecond
+		one := gate.Withheld{App: fleet.App(row.GetApp()), Key: keyOf(row), Since: now - age}
+		if region := fleet.Region(row.GetRegion()); region.Check() == nil && one.IsValid() && one.App.Check() == nil {
+			out[region] = append(out[region], one)
 		}
 	}
-	k.joined = map[fleet.Region]bool{}
-	c.inbox.setProxy(Proxy{Name: c.name, Home: c.home, State: state}, now)
-	k.joinRegions()
+	return out
 }
 
 func keyOf(m interface {

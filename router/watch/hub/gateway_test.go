@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -78,18 +77,15 @@ func (s *gatewayStream) serve(n int) {
 	}
 }
 
-// begin resumes from a position of this gateway, or else sends a snapshot.
+// begin sends a snapshot.
 func (s *gatewayStream) begin(add *regionv1.WatchInterest) {
 	id := add.GetId()
-	app := &servedApp{name: add.GetApp()}
-	s.interests[id] = app
-	if _, err := fmt.Sscanf(string(add.GetPosition()), string(s.gateway)+" %d", &app.sent); err != nil {
-		s.responses = append(s.responses, &regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}})
-	}
+	s.interests[id] = &servedApp{name: add.GetApp()}
+	s.responses = append(s.responses, &regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}})
 	s.sendChanges(id, &regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
 }
 
-// sendChanges sends the changes of an interest, and then further events. The last event has the position.
+// sendChanges sends the changes of an interest, and then further events.
 func (s *gatewayStream) sendChanges(id uint64, further ...*regionv1.WatchResponse) {
 	app := s.interests[id]
 	var events []*regionv1.WatchResponse
@@ -98,9 +94,6 @@ func (s *gatewayStream) sendChanges(id uint64, further ...*regionv1.WatchRespons
 	}
 	events = append(events, further...)
 	app.sent = s.applied
-	if len(events) > 0 {
-		events[len(events)-1].Position = fmt.Appendf(nil, "%s %d", s.gateway, s.applied)
-	}
 	s.responses = append(s.responses, events...)
 }
 

@@ -97,7 +97,7 @@ func (h *Hub) decide(region fleet.Region, k follow.Key, decision func(*gate.Gate
 type Proxy struct {
 	Name        string
 	Home        fleet.Region
-	State       *routerv1.CheckState // of its worst connection; must not be modified
+	State       *routerv1.CheckState // of its worst connection, without the rows; must not be modified
 	BrokenSince time.Duration        // since when it IsBroken, by the monotonic clock
 	Connections int
 }

@@ -13,7 +13,7 @@ func TestSettingsOfARegionComeBeforeItsMachinesAndAtEachChange(t *testing.T) {
 	expect := func(c *hub.Client, want ...string) {
 		t.Helper()
 		var got []string
-		messages, _ := c.Step()
+		messages, _ := responses(c)
 		for _, m := range messages {
 			for _, r := range m.GetRegionList().GetRegions() {
 				got = append(got, fmt.Sprintf("%s draining=%v home_only=%v", r.GetRegion(), r.GetDraining(), r.GetHomeOnly()))
@@ -29,7 +29,7 @@ func TestSettingsOfARegionComeBeforeItsMachinesAndAtEachChange(t *testing.T) {
 	r := newRouter(t)
 	r.homeOnly = true
 	asks := r.join("p1", &routerv1.WatchHello{RegionList: true}, "web")
-	older := r.join("p2", &routerv1.WatchHello{}, "web")
+	other := r.join("p2", &routerv1.WatchHello{}, "web")
 	r.connect(m1)
 	expect(asks, "iad draining=false home_only=true", "m1")
 
@@ -40,9 +40,7 @@ func TestSettingsOfARegionComeBeforeItsMachinesAndAtEachChange(t *testing.T) {
 	expect(asks)
 
 	r.draining = false // the drain expires, which changes no entry of the directory
-	if err := asks.Tick(); err != nil {
-		t.Fatal(err)
-	}
+	asks.Tick()
 	expect(asks, "iad draining=false home_only=true")
-	expect(older, "m1")
+	expect(other, "m1")
 }

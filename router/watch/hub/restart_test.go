@@ -19,16 +19,15 @@ import (
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
-	"github.com/firebreak-dev/firebreak/router/watch/position"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // A router is killed and starts again, and a gateway is killed 10 s later. Another node changes a
 // machine around each event. The seed chooses how far the router and the edge have got by then.
 func TestNoChangeIsLostWhenAGatewayDiesAfterARouterRestarts(t *testing.T) {
-	var resumes watch.ResumeCounts
 	for seed := range seeded.Range(t, 200) {
 		h := newRestartHistory(t, seed)
-		h.startRouter(nil)
+		h.startRouter(watch.Saved{})
 		h.settle()
 		saved := h.lastKnown()
 		h.changeMachine()
@@ -54,14 +53,6 @@ func TestNoChangeIsLostWhenAGatewayDiesAfterARouterRestarts(t *testing.T) {
 		h.run(h.upTo(5 * time.Second))
 		h.suspectDeadGateway()
 		h.settle()
-		h.feed.Read(func(r *watch.Region) {
-			resumes.Resumed += r.Resumes().Resumed
-			resumes.Lost += r.Resumes().Lost
-		})
-	}
-	t.Logf("%+v", resumes)
-	if resumes.Resumed < 100 || resumes.Lost < 100 {
-		t.Error("the histories try too little")
 	}
 }
 
@@ -99,7 +90,7 @@ func newRestartHistory(t *testing.T, seed uint64) *restartHistory {
 	}
 	apps := 1 + h.rng.IntN(20)
 	if seed%25 == 0 {
-		apps = 300 // their catch-ups must queue
+		apps = 300
 	}
 	h.speed = 1 + h.rng.IntN(1+apps/8)
 	h.isCanary = h.rng.IntN(2) == 0
@@ -149,14 +140,14 @@ func (h *restartHistory) changeMachine() {
 	h.write(string(h.apps[h.rng.IntN(2)*(len(h.apps)-1)]), "w2")
 }
 
-func (h *restartHistory) lastKnown() (known []watch.LastKnown) {
-	h.feed.Read(func(r *watch.Region) { known = r.LastKnown() })
+func (h *restartHistory) lastKnown() (known watch.Saved) {
+	h.feed.Read(func(r *watch.Region) { known = r.Save() })
 	return known
 }
 
 // startRouter replaces the router. All messages that are on their way are lost.
-func (h *restartHistory) startRouter(known []watch.LastKnown) {
-	h.hub = hub.New(hub.Config{Directory: h, Now: h.now, Reschedule: func() {}, Feed: func(fleet.Region) *hub.Feed { return h.feed }})
+func (h *restartHistory) startRouter(known watch.Saved) {
+	h.hub = hub.New(hub.Config{Directory: h, Now: h.now, Feed: func(fleet.Region) *hub.Feed { return h.feed }})
 	h.feed = h.hub.NewFeed("iad", known, func() {})
 	h.stream = nil
 	h.client = nil
@@ -186,7 +177,7 @@ func (h *restartHistory) suspectDeadGateway() {
 func (h *restartHistory) run(d time.Duration) {
 	for range d / stepTime {
 		h.steps++
-		h.hub.Advance(false)
+		h.hub.Tick()
 		h.stepGateway()
 		h.stepEdge()
 	}
@@ -197,10 +188,7 @@ func (h *restartHistory) stepGateway() {
 		gateway := h.gateways[h.rng.IntN(len(h.gateways))]
 		h.stream = &gatewayStream{gateway: gateway, log: &h.log, applied: len(h.log.writes), interests: map[uint64]*servedApp{}}
 		h.stream.sendStatus()
-		h.feed.Update(func(r *watch.Region) { r.Connected(position.GatewayHash(gateway), h.now()) })
-	}
-	if h.steps%10 == 0 {
-		h.feed.Update(func(r *watch.Region) { r.Tick(h.now()) })
+		h.feed.Update(func(r *watch.Region) { r.Connected() })
 	}
 	s := h.stream
 	if s == nil {
@@ -215,15 +203,17 @@ func (h *restartHistory) stepGateway() {
 	h.feed.Read(func(r *watch.Region) { s.requests = append(s.requests, r.TakeRequests()...) })
 	s.serve(h.rng.IntN(h.speed + 1))
 	for _, msg := range takeFirst(&s.responses, h.rng.IntN(h.speed+1)) {
-		h.feed.Update(func(r *watch.Region) { h.check(r.Handle(msg, h.now())) })
+		h.feed.Update(func(r *watch.Region) { h.check(r.Handle(msg, packed.None, h.now())) })
 	}
 }
 
 func (h *restartHistory) connectEdge() {
-	positions, _ := position.DecodeAll(h.edge.Position(h.edge.Apps(), 1<<20))
-	hello := &routerv1.WatchHello{AllApps: true, Answers: true, Checks: h.isCanary, AnswerWithinMs: 5000}
+	hello := &routerv1.WatchHello{AllApps: true}
+	if h.isCanary {
+		hello.Check = works
+	}
 	h.edge.Connected()
-	h.client = h.hub.Join(hub.Connection{Hello: hello, Name: "edge", Positions: positions, Wake: func() {}})
+	h.client = h.hub.Join(hub.Connection{Hello: hello, Name: "edge", Wake: func() {}})
 }
 
 func (h *restartHistory) stepEdge() {
@@ -234,21 +224,19 @@ func (h *restartHistory) stepEdge() {
 		return
 	}
 	if h.steps%5 == 0 {
-		h.check(h.client.Tick())
+		h.client.Tick()
 	}
 	if len(h.responses) == 0 { // a router's send blocks
-		h.responses, _ = h.client.Step()
+		h.responses, _ = responses(h.client)
 	}
 	for _, msg := range takeFirst(&h.responses, h.rng.IntN(4*h.speed+1)) {
 		h.edge.Step(msg, h.now().Time())
+		if msg.GetTrial() != nil {
+			h.check(h.client.Handle(survival(msg)))
+		}
 	}
 	for name, app := range h.edge.Ready() { // in any order
 		h.shown[name] = app
-	}
-	if batch, asked := h.edge.BeginCheck(); asked {
-		h.edge.EndCheck(true)
-		answer := &routerv1.BatchAnswer{Batch: batch.Watch, Unchecked: !h.isCanary}
-		h.check(h.client.Handle(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: answer}}))
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/watch"
-	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
@@ -31,9 +30,9 @@ type abroad struct {
 func newAbroad(t *testing.T, known ...watch.LastKnown) *abroad {
 	r := &abroad{router: newRouter(t), count: 2, ids: map[string]uint64{}}
 	r.Hub = hub.New(hub.Config{
-		Directory: r, Now: func() instant.Instant { return r.now }, Reschedule: func() {}, Feed: func(fleet.Region) *hub.Feed { return r.feed },
+		Directory: r, Now: func() instant.Instant { return r.now }, Feed: func(fleet.Region) *hub.Feed { return r.feed },
 	})
-	r.feed = r.NewFeed("iad", known, func() {})
+	r.feed = r.NewFeed("iad", watch.Saved{Apps: known}, func() {})
 	return r
 }
 
@@ -54,13 +53,9 @@ func (r *abroad) edge() *hub.Client {
 	return r.join("edge", &routerv1.WatchHello{AllApps: true, ServedOnly: true, Home: "ams"})
 }
 
-func (r *abroad) status(state clusterv1.CoverageState) {
-	r.receive(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: state}}}})
-}
-
 // open begins the stream of a gateway.
 func (r *abroad) open(state clusterv1.CoverageState) {
-	r.feed.Update(func(core *watch.Region) { core.Connected(1, r.now) })
+	r.feed.Update(func(core *watch.Region) { core.Connected() })
 	r.status(state)
 	r.answer()
 }
@@ -92,12 +87,10 @@ func (r *abroad) list(apps ...string) {
 // expect checks which apps come and go for a client. "*" is the complete list of apps, and "?" an incomplete one.
 func (r *abroad) expect(c *hub.Client, want string) {
 	r.t.Helper()
-	if err := c.Tick(); err != nil {
-		r.t.Fatal(err)
-	}
-	first, _ := c.Step()
+	c.Tick()
+	first, _ := responses(c)
 	r.answer()
-	second, _ := c.Step()
+	second, _ := responses(c)
 	var got []string
 	for _, m := range slices.Concat(first, second) {
 		switch {
@@ -141,9 +134,9 @@ func TestChangesOfAnUnroutedAppSendAnEdgeNoMessage(t *testing.T) {
 		m := &regionv1.Machine{Worker: "w1", Id: fmt.Sprint("m", i), App: "db"}
 		r.receive(&regionv1.WatchResponse{Interest: r.ids["db"], Event: &regionv1.WatchResponse_Machine{Machine: m}})
 		r.DirectoryChanged("iad", "db")
-		messages, _ := edge.Step()
+		messages, _ := responses(edge)
 		toEdge += len(messages)
-		messages, _ = all.Step()
+		messages, _ = responses(all)
 		toAll += len(messages)
 	}
 	if toEdge != 0 || toAll < 200 {
@@ -222,44 +215,19 @@ func TestARestartedRouterKnowsTheRoutedAppsOfADeadRegion(t *testing.T) {
 	r := newAbroad(t, watch.LastKnown{App: "shop", Machines: []packed.Machine{m}})
 	c := r.edge()
 	r.feed.Update(func(core *watch.Region) { core.Lost("dead", r.now) })
-	if got, _ := step(c); got != "m1" {
+	if got := (&peer{Client: c}).machines(); got != "m1" {
 		t.Errorf("the edge got the machines %q", got)
-	}
-}
-
-func TestANewRouteIsTriedOnAnEdgeThatDoesNotLoadItsMachine(t *testing.T) {
-	for metadata, wantEarly := range map[string]string{"": "m1", `{"firebreak":{"routes":["shop.example.com"]}}`: ""} {
-		r := newAbroad(t)
-		other := r.servingEdge()
-		first := r.join("canary", &routerv1.WatchHello{AllApps: true, ServedOnly: true, Home: "ams", Answers: true, Checks: true})
-		_, answerPing := step(first)
-		answerPing()
-		r.Canaries(func(core *canary.Core) { // shop also runs in ams
-			atHome := canary.Note{Kind: canary.Watched, Watcher: core.Join(canary.Hello{})}
-			atHome.Topic = canary.Topic{Region: "ams", App: "shop"}
-			core.Note(atHome)
-		})
-		_, answerPing = step(first) // the regular one
-		answerPing()
-		m := &regionv1.Machine{Worker: "w1", Id: "m1", App: "shop", Metadata: metadata}
-		r.receive(&regionv1.WatchResponse{Interest: r.ids["shop"], Event: &regionv1.WatchResponse_Machine{Machine: m}})
-		tried, answer := step(first)
-		early, _ := step(other)
-		answer()
-		if late, _ := step(other); tried != "m1" || early != wantEarly || early+late != "m1" {
-			t.Errorf("metadata %q: the canary got %q; the other got %q before its answer and %q after it", metadata, tried, early, late)
-		}
 	}
 }
 
 func TestAnUnroutedAppDoesNotWaitForAForeignEdge(t *testing.T) {
 	r := newAbroad(t)
-	r.join("canary", &routerv1.WatchHello{AllApps: true, ServedOnly: true, Home: "ams", Answers: true, Checks: true})
+	r.join("canary", &routerv1.WatchHello{AllApps: true, ServedOnly: true, Home: "ams", Check: works})
 	other := r.join("other", &routerv1.WatchHello{}, "db")
 	r.open(ready)
 	m := &regionv1.Machine{Worker: "w1", Id: "m1", App: "db"}
 	r.receive(&regionv1.WatchResponse{Interest: r.ids["db"], Event: &regionv1.WatchResponse_Machine{Machine: m}})
-	if got, _ := step(other); got != "m1" {
+	if got := (&peer{Client: other}).machines(); got != "m1" {
 		t.Errorf("got the machines %q", got)
 	}
 }

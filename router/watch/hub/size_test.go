@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // large is a hub whose regions all run the same apps, with one client that watches them all. It is
@@ -37,12 +38,12 @@ type large struct {
 func newLarge(t testing.TB, regions, apps int) *large {
 	l := &large{t: t, now: instant.Of(time.Unix(1_700_000_000, 0), time.Hour), feeds: map[fleet.Region]*hub.Feed{}}
 	l.Hub = hub.New(hub.Config{
-		Directory: l, Now: func() instant.Instant { return l.now }, Reschedule: func() {},
+		Directory: l, Now: func() instant.Instant { return l.now },
 		Feed: func(region fleet.Region) *hub.Feed { return l.feeds[region] },
 	})
 	for i := range regions {
 		name := fleet.Region(fmt.Sprintf("r%02d", i))
-		l.regions, l.feeds[name] = append(l.regions, name), l.NewFeed(name, nil, func() { l.updates++ })
+		l.regions, l.feeds[name] = append(l.regions, name), l.NewFeed(name, watch.Saved{}, func() { l.updates++ })
 	}
 	for i := range apps {
 		l.apps = append(l.apps, fleet.App(fmt.Sprintf("app-%05d", i)))
@@ -68,7 +69,7 @@ func (l *large) AppStatus(region fleet.Region, app fleet.App) (directory.AppStat
 func (l *large) read() {
 	for more := true; more; {
 		var messages []*routerv1.WatchResponse
-		messages, more = l.client.Step()
+		messages, more = responses(l.client)
 		for _, m := range messages {
 			switch {
 			case m.GetMachine() != nil:
@@ -87,7 +88,7 @@ func (l *large) read() {
 func (l *large) receive(region fleet.Region, messages ...*regionv1.WatchResponse) {
 	l.feeds[region].Update(func(core *watch.Region) {
 		for _, m := range messages {
-			if err := core.Handle(m, l.now); err != nil {
+			if err := core.Handle(m, packed.None, l.now); err != nil {
 				l.t.Fatal(err)
 			}
 		}
@@ -99,7 +100,7 @@ func (l *large) receive(region fleet.Region, messages ...*regionv1.WatchResponse
 func (l *large) connect() {
 	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}
 	for _, region := range l.regions {
-		l.feeds[region].Update(func(core *watch.Region) { core.Connected(1, l.now) })
+		l.feeds[region].Update(func(core *watch.Region) { core.Connected() })
 		l.receive(region, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: live}})
 	}
 }
@@ -119,7 +120,7 @@ func (l *large) answer(machines int) {
 					State: regionv1.MachineState_MACHINE_STATE_STARTED, Addresses: []string{"10.10.10.10"}, Services: []*regionv1.Service{{Name: "http", Port: 8080}},
 				}}})
 			}
-			synced := &regionv1.WatchResponse{Interest: id, Position: make([]byte, 50), Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}}
+			synced := &regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}}
 			l.receive(region, append(list, synced)...)
 		}
 	}
@@ -188,7 +189,7 @@ func BenchmarkAllApps(b *testing.B) {
 				before := liveHeap()
 				l := newLarge(b, 64, apps)
 				l.connect()
-				_ = l.client.Tick() // it fails only for denied apps
+				l.client.Tick()
 				l.answer(1)
 				b.ReportMetric(float64(liveHeap()-before)/float64(l.machines), "live-B/pair")
 				runtime.KeepAlive(l)

@@ -31,7 +31,7 @@ func newProxy(t *testing.T, apps ...string) *proxy {
 func (p *proxy) view(app string) string {
 	for more := true; more; {
 		var messages []*routerv1.WatchResponse
-		messages, more = p.client.Step()
+		messages, more = responses(p.client)
 		for _, m := range messages {
 			p.core.Step(m, p.router.now.Time())
 		}
@@ -77,9 +77,7 @@ func TestAScannerGetsIncompleteAnswersAndReachesTheRegionAtALimitedRate(t *testi
 	p := newProxy(t, append(names("app", 500), "web")...)
 	p.want("app-100", "incomplete, 0", 100)
 	p.router.now = p.router.now.Add(hub.TickEvery)
-	if err := p.client.Tick(); err != nil {
-		t.Fatal(err)
-	}
+	p.client.Tick()
 	p.want("app-499", "incomplete, 0", 112)
 
 	p.router.empty = false // an app that the directory has does not queue

@@ -11,6 +11,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // gateways plays one gateway after the other for a subscriber of web. A machine is written as id@address.
@@ -19,22 +20,24 @@ type gateways struct {
 	*watch.Region
 	t        *testing.T
 	now      time.Duration
-	count    uint64
 	interest uint64
 	ready    bool
 	sequence uint64            // of the worker, at the present gateway
 	served   map[string]string // by id
 }
 
-func newGateways(t *testing.T) *gateways {
-	g := &gateways{Region: watch.NewRegion("iad"), t: t, served: map[string]string{}}
+func newGateways(t *testing.T) *gateways { return restarted(t, watch.Saved{}) }
+
+func restarted(t *testing.T, saved watch.Saved) *gateways {
+	g := &gateways{Region: newRegion(), t: t, served: map[string]string{}}
+	g.Load(saved)
 	g.Add(1, "web", at(0))
 	return g
 }
 
 func (g *gateways) send(msg *regionv1.WatchResponse) {
 	msg.WorkerPosition = claim.Position{Boot: 1, Sequence: g.sequence}.Proto()
-	if err := g.Handle(msg, at(g.now)); err != nil {
+	if err := g.Handle(msg, packed.None, at(g.now)); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -49,10 +52,9 @@ func (g *gateways) sendStatus() {
 }
 
 func (g *gateways) connect(ready bool, sequence uint64, machines ...string) {
-	g.count++
 	g.ready = ready
 	g.sequence = sequence
-	g.Connected(g.count, at(g.now))
+	g.Connected()
 	g.interest = g.TakeRequests()[0].GetAdd().GetId()
 	g.sendStatus()
 	g.send(begin(g.interest))
@@ -134,7 +136,7 @@ func TestWritesThatAReadyGatewayNeverGetsCountAsLost(t *testing.T) {
 	g.want("a@y")
 	g.now = 30 * time.Second
 	g.sendStatus()
-	g.want("b@x")
+	g.want("a@x b@x")
 }
 
 func TestADisplacedMachineReturnsOnlyWithItsWorker(t *testing.T) {
@@ -149,45 +151,23 @@ func TestADisplacedMachineReturnsOnlyWithItsWorker(t *testing.T) {
 	g.want("a@x")
 }
 
-func TestAnUnreadyGatewayEndsOnlyAMachineThatItHasHad(t *testing.T) {
-	g := newGateways(t)
-	g.connect(true, 5, "a@x")
-	g.connect(false, 4)
-	g.end(4, "a") // of an earlier machine with that id
-	g.want("a@x")
-	g.connect(false, 6)
-	g.want("")
-}
-
-func TestARouterThatRestartsRemembersDepartures(t *testing.T) {
+func TestARouterThatRestartsRemembersItsMarks(t *testing.T) {
 	before := deployed(t, false)
-	g := newGateways(t)
-	g.LoadLastKnown(before.LastKnown())
-	g.LoadDepartures(before.Departures())
+	g := restarted(t, before.Save())
 	g.connect(false, 5, "a@x?", "b@x?")
 	g.want("a@y")
-}
-
-func TestASubscriberHearsOfTheEndsThatItMissedWhileNoGatewayIsReady(t *testing.T) {
-	g := newGateways(t)
-	g.connect(false, 5, "a@x", "b@x")
-	g.want("a@x b@x")
-	g.Add(2, "web", at(0))
-	g.Leave(1)
-	g.end(6, "a")
-	g.Add(1, "web", at(0))
-	g.want("b@x")
 }
 
 func TestASavedMachineIsNotRestoredAfterItsEnd(t *testing.T) {
 	before := newGateways(t)
 	before.connect(true, 5, "a@x")
-	before.want("a@x")
-	g := newGateways(t)
-	g.served = before.served
-	g.LoadLastKnown(before.LastKnown())
+	g := restarted(t, before.Save())
 	g.connect(false, 6)
-	g.want("")
+	events, _ := g.Drain(nil, 1, all, at(0))
+	positions := events[len(events)-1].Positions
+	if len(events) != 2 || len(positions) != 1 || positions[0].GetVersion() != 6 {
+		t.Errorf("got %+v, want a reset and the position that proves the end", events)
+	}
 }
 
 // Subscriber 2 may have seen the machine at another address, at position 6.
@@ -208,11 +188,33 @@ func TestASubscriberThatListedWithoutAGatewayGetsTheLaterPosition(t *testing.T) 
 	}
 }
 
-func TestSubscribersGetNoPositionWhileTheGatewayHasOtherMachines(t *testing.T) {
-	g := deployed(t, true)
-	g.send(&regionv1.WatchResponse{Interest: g.interest, Position: []byte("p"), Event: &regionv1.WatchResponse_Bookmark{}})
-	events, _ := g.Drain(nil, 1, all, at(0))
-	if slices.ContainsFunc(events, func(e watch.Event) bool { return e.Kind == watch.Bookmark }) {
-		t.Error("the subscriber could resume, and would never get those machines")
+func TestTheListOfAnUnreadyGatewayEndsOnlyAMachineThatItHasHad(t *testing.T) {
+	g := newGateways(t)
+	g.connect(true, 5, "a@x")
+	g.connect(false, 4)
+	g.want("a@x")
+	g.connect(false, 6)
+	g.want("")
+}
+
+func TestAnEarlierEndTakesTrafficOnlyUntilTheGatewayHasCaughtUp(t *testing.T) {
+	g := newGateways(t)
+	g.connect(true, 5, "a@x")
+	g.connect(false, 3)
+	g.end(4, "a") // of an earlier machine with that id
+	g.want("")
+	g.publish(5, "a@x")
+	g.want("a@x")
+}
+
+func TestPositionsProveTheEndsThatASubscriberMissedWhileNoGatewayIsReady(t *testing.T) {
+	g := newGateways(t)
+	g.connect(false, 5, "a@x", "b@x")
+	g.end(6, "a")
+	g.Add(2, "web", at(0))
+	events, _ := g.Drain(nil, 2, all, at(0))
+	positions := events[len(events)-1].Positions
+	if len(events) != 3 || events[1].Key.ID != "b" || len(positions) != 1 || positions[0].GetVersion() != 6 {
+		t.Errorf("got %+v, want a reset, machine b and the position of the end", events)
 	}
 }
