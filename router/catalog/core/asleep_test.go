@@ -123,7 +123,7 @@ func TestAHostThatSleepsDoesNotSpillWhenAnotherMachineChanges(t *testing.T) {
 	c.wantPool(t, now, "shop.x", "http m2")
 }
 
-func TestAMachineThatFallsAsleepWaitsForNoCanary(t *testing.T) {
+func TestAMachineThatFallsAsleepAtHomeIsListedAtOnce(t *testing.T) {
 	h := warmHomed(t)
 	h.change(machine("1", "", asleep, noAddress))
 	h.want("9 complete")

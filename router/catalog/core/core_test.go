@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -73,7 +74,7 @@ type catalog struct {
 
 func (c *catalog) feed(msgs ...*routerv1.WatchResponse) {
 	for _, m := range msgs {
-		deliver(c.Core, m, now)
+		c.Step(m, now)
 	}
 	if a, ok := c.Ready()["web"]; ok {
 		c.app = a
@@ -139,7 +140,9 @@ func TestReconnectKeepsUntilTheListIsComplete(t *testing.T) {
 	c := served()
 	c.Lost(now)
 	c.Connected()
-	c.feed(in("ams", &routerv1.RegionReset{}), in("ams", machine("b", "10.0.0.3")))
+	b := in("ams", machine("b", "10.0.0.3"))
+	b.WorkerPosition = claim.Position{Boot: 1, Sequence: 1}.Proto()
+	c.feed(in("ams", &routerv1.RegionReset{}), b)
 	if diff := cmp.Diff([]string{"ams/a", "ams/b", "iad/i"}, c.ids()); diff != "" {
 		t.Errorf("while the list is under way: %s", diff)
 	}

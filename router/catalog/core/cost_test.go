@@ -99,9 +99,9 @@ func newLarge(s shape, size int) *large {
 	regions := announced(true, map[string]clusterv1.CoverageState{"ams": live, "iad": live})
 	l.step(in("iad", &routerv1.RegionSynced{}), in("ams", &routerv1.RegionSynced{}), in("", regions))
 	if s.node {
-		l.StepNode(core.NodeEvent{Kind: core.NodeConnected, Ready: true}, now)
-		l.StepNode(nodeEvent(core.NodeList, nil, atHome...), now)
-		l.StepNode(core.NodeEvent{Kind: core.NodeSynced, All: true}, now)
+		l.Home.StepNode(core.NodeEvent{Kind: core.NodeConnected, Ready: true}, now)
+		l.Home.StepNode(nodeEvent(core.NodeList, nil, atHome...), now)
+		l.Home.StepNode(core.NodeEvent{Kind: core.NodeSynced, All: true}, now)
 	}
 	l.install()
 	return l
@@ -109,7 +109,7 @@ func newLarge(s shape, size int) *large {
 
 func (l *large) step(messages ...*routerv1.WatchResponse) {
 	for _, m := range messages {
-		deliver(l.Core, m, now)
+		l.Step(m, now)
 	}
 }
 
@@ -117,7 +117,7 @@ func (l *large) step(messages ...*routerv1.WatchResponse) {
 func (l *large) send(event any) {
 	resp := in("iad", event)
 	if l.node {
-		l.StepNode(nodeEvent(core.NodeChange, resp.GetGone(), resp.GetMachine()), now)
+		l.Home.StepNode(nodeEvent(core.NodeChange, resp.GetGone(), resp.GetMachine()), now)
 		l.install()
 	}
 	l.step(resp)
@@ -132,7 +132,7 @@ func (l *large) install() {
 	if app := l.Ready()["web"]; app != nil {
 		l.app = app
 	}
-	l.Routes(now)
+	l.Routes.Table(now)
 }
 
 // healthy returns a healthy machine in iad, and another one for each n.
@@ -237,13 +237,13 @@ func BenchmarkFirstLoad(b *testing.B) {
 
 func (l *large) startProbes() {
 	if l.routes {
-		l.ProbeMachines(func() []string { return nil }, nil, now)
+		l.Probes.Start(func() []string { return nil }, nil, now)
 	}
 }
 
 func (l *large) probe() {
 	if l.routes {
-		l.Probe(now)
+		l.Probes.Next(now)
 	}
 }
 

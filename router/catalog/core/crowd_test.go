@@ -20,7 +20,7 @@ func TestHidingTheAppsOfAFloodKeepsTheCostOfTheirRoutes(t *testing.T) {
 		row.App = app
 		c.feed(row)
 	}
-	c.Routes(now)
+	c.Routes.Table(now)
 	before := c.Work()
 	if hidden := c.AfterRoutes(nil); len(hidden) != 2 || c.Work() < before {
 		t.Errorf("it has hidden %v, and the work has gone from %d to %d", hidden, before, c.Work())

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 const oldAddress, newAddress = "10.0.0.1", "10.0.0.11"
@@ -28,9 +30,7 @@ func displaced(m *regionv1.Machine) {
 func (h *homed) say(at uint64, events ...any) {
 	h.at = at
 	for _, e := range events {
-		m := in("iad", e)
-		m.WorkerPosition = h.position().Proto()
-		h.router(m)
+		h.router(in("iad", e))
 	}
 }
 
@@ -52,7 +52,6 @@ func (h *homed) nextRouter(state clusterv1.CoverageState, at uint64, machines ..
 
 func (h *homed) wait(d time.Duration) {
 	h.pass(d)
-	h.ReviewOutdated(h.now)
 	h.announce()
 }
 
@@ -60,7 +59,7 @@ func (h *homed) wait(d time.Duration) {
 func (h *homed) restart() *homed {
 	next := coldHomed(h.t)
 	next.Place = h.Place
-	if err := next.LoadDepartures(h.EncodeDepartures()); err != nil {
+	if err := next.LoadMarks(h.EncodeMarks()); err != nil {
 		h.t.Fatal(err)
 	}
 	if _, err := next.Load(h.Append(nil, "", h.now), "", h.now); err != nil {
@@ -102,7 +101,7 @@ func TestARouterThatIsBehindBringsNothingBack(t *testing.T) {
 				h.wantAt(tc.want)
 				h.nextRouter(live, 6, withDigit("1"))
 				h.wait(20 * time.Second)
-				h.wantAt(tc.want)
+				h.wantAt("") // the machine may have moved back, so neither address is safe
 				h.say(8, withDigit("1"))
 				h.wantAt(oldAddress)
 			})
@@ -130,36 +129,17 @@ func TestAnEndThatALiveRegionNeverGetsCountsAsLost(t *testing.T) {
 	})
 }
 
-func TestAnOldEndTakesNoTrafficAbroad(t *testing.T) {
+func TestAnOldEndOfABootTakesNoTrafficAbroad(t *testing.T) {
 	h := coldHomed(t)
 	h.Place.Home = ""
 	h.nextRouter(live, 5, afterBoot())
 	h.say(7, withDigit("1"))
 	h.nextRouter(stale, 5, afterBoot())
 	h.wantAt(oldAddress)
-	h.say(6, ended("1"))
-	h.wantAt(oldAddress)
-	h.say(8, ended("1"))
+	h.say(6, ended("1")) // an end applies at any position
 	h.wantAt("")
-}
-
-func TestACanaryTakesAMoveBackOnAnyStream(t *testing.T) {
-	for _, reconnects := range []bool{false, true} {
-		inEachPlace(t, func(h *homed) {
-			h.at = 7
-			move := in("iad", machine("1", newAddress))
-			move.WorkerPosition = h.position().Proto()
-			move.OnTrial = true
-			h.router(move)
-			h.wantAt(newAddress)
-			if reconnects {
-				h.nextRouter(live, 5, withDigit("1"))
-			} else {
-				h.say(5, withDigit("1"))
-			}
-			h.wantAt(oldAddress)
-		})
-	}
+	h.say(7, withDigit("1"))
+	h.wantAt(oldAddress)
 }
 
 // withoutRouter has machine 1 from a node of its home, which then reports a change at position 7.
@@ -192,10 +172,10 @@ func TestANodeThatNeverSawADisplacementDoesNotEndIt(t *testing.T) {
 		h.watchMachines(ready, machine("1", oldAddress, ofDeadNode))
 		h.pass(time.Minute)
 		h.wantAt("")
-		h.publish("1") // its node is back, and has yet to correct its rows
+		h.watchMachines(ready, withDigit("1")) // its node is back, and has yet to correct its rows
 		h.wantAt("")
 		h.at = 8
-		h.node(core.NodeEvent{Kind: core.NodePositions, Positions: map[string]claim.Position{"w1": h.position()}})
+		h.node(core.NodeEvent{Kind: core.NodePositions, Positions: follow.Positions{"w1": h.position()}})
 		h.wantAt(oldAddress)
 	}
 }
@@ -204,6 +184,7 @@ func TestTheFirstListOfAnUnreadyNodeBringsTheMachinesOfANewWorker(t *testing.T) 
 	h := withoutRouter(t, withDigit("1"))
 	m := withDigit("2")
 	m.Worker = "w2"
+	h.at = 6
 	h.watchMachines(false, m)
 	h.want("1 2 direct")
 }
@@ -211,22 +192,22 @@ func TestTheFirstListOfAnUnreadyNodeBringsTheMachinesOfANewWorker(t *testing.T) 
 func TestAReadySuccessorOfAShortLivedHostEndsItsMachinesAtOnce(t *testing.T) {
 	for _, startsReady := range []bool{true, false} {
 		h := coldHomed(t)
-		follow := func(ready bool, m *regionv1.Machine) {
+		watch := func(ready bool, m *regionv1.Machine) {
 			at := claim.Position{Boot: 1, Sequence: 5}
 			h.node(core.NodeEvent{Kind: core.NodeEnded})
-			h.node(core.NodeEvent{Kind: core.NodeConnected, Ready: ready, Positions: map[string]claim.Position{m.Worker: at}})
+			h.node(core.NodeEvent{Kind: core.NodeConnected, Ready: ready, Positions: follow.Positions{fleet.Worker(m.Worker): at}})
 			h.node(core.NodeEvent{Kind: core.NodeList, Rows: []core.NodeRow{{Machine: m, Position: at}}})
 			h.node(core.NodeEvent{Kind: core.NodeSynced, All: true})
 		}
 		h.connect()
-		follow(true, machine("1", oldAddress, onShortLivedHost))
+		watch(true, machine("1", oldAddress, onShortLivedHost))
 		h.pass(time.Minute)
 		h.wantAt(oldAddress)
 		successor := machine("2", newAddress, onShortLivedHost)
 		if !startsReady {
-			follow(false, successor)
+			watch(false, successor)
 		}
-		follow(true, successor)
+		watch(true, successor)
 		if slices.ContainsFunc(h.apps["web"].Endpoints, func(e core.Endpoint) bool { return e.Machine == "1" }) {
 			t.Errorf("the earlier host's machine stays: %v", h.apps["web"].Endpoints)
 		}
@@ -243,18 +224,32 @@ func TestTheNodeThatSawADisplacementCanEndIt(t *testing.T) {
 	h.wantAt(oldAddress)
 }
 
-func TestADamagedFileOfDeparturesIsRefused(t *testing.T) {
-	file := withoutRouter(t, machine("1", newAddress)).EncodeDepartures()
-	if err := core.New("").LoadDepartures(file); err != nil {
+func TestADamagedFileOfMarksIsRefused(t *testing.T) {
+	file := withoutRouter(t, machine("1", newAddress)).EncodeMarks()
+	if err := core.New("").LoadMarks(file); err != nil {
 		t.Fatal(err)
 	}
 	for i := range file {
 		flipped := slices.Clone(file)
 		flipped[i] ^= 1
 		for _, damaged := range [][]byte{file[:i], flipped} {
-			if err := core.New("").LoadDepartures(damaged); !errors.Is(err, core.ErrFile) {
+			if err := core.New("").LoadMarks(damaged); !errors.Is(err, core.ErrFile) {
 				t.Errorf("%q: got %v", damaged, err)
 			}
 		}
 	}
+}
+
+func FuzzLoadMarks(f *testing.F) {
+	f.Add([]byte("\x03iad\x03web\x01\x02w1\x01\x07\x00\x00"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		h := coldHomed(t)
+		if h.LoadMarks(core.SealMarks(body)) != nil {
+			return
+		}
+		h.at = 5
+		h.watchNode(true, "1")
+		h.pass(32 * time.Second)
+		h.wantAt(oldAddress)
+	})
 }

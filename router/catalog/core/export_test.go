@@ -16,12 +16,15 @@ func Seal(body []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
 }
 
-// Unchecked returns how many machines of an app the Core remembers as having passed no check.
-func (c *Core) Unchecked(app string) int { return len(c.trial.apps[app].unchecked) }
-
 // DropLedgers makes the next change of each app build its endpoints anew.
 func (c *Core) DropLedgers() {
 	for _, a := range c.apps { // in any order
 		a.chosen.ledger = nil
 	}
+}
+
+// SealMarks returns a file of marks with the given body and a valid checksum.
+func SealMarks(body []byte) []byte {
+	b := append([]byte(marksMagic), body...)
+	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
 }

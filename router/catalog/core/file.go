@@ -32,7 +32,9 @@ func (c *Core) Append(b []byte, fleetName string, current time.Time) []byte {
 	b = append(slices.Grow(b, c.fileSize()), magic...)
 	b = varint.AppendString(b, fleetName)
 	b = binary.AppendVarint(b, current.UnixMilli())
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return !c.apps[name].worthSaving() || c.Scope.hidden[name] })
+	names := slices.AppendSeq(make([]string, 0, len(c.apps)), maps.Keys(c.apps))
+	slices.Sort(names)
+	names = slices.DeleteFunc(names, func(name string) bool { return !c.apps[name].worthSaving() || c.Scope.hidden[name] })
 	b = binary.AppendUvarint(b, uint64(len(names)))
 	removals := maps.Clone(c.removals)
 	for _, name := range names {

@@ -92,18 +92,20 @@ func (h *Home) noteRouter(resp *routerv1.WatchResponse) {
 		case resp.GetApp() == "":
 			h.allDue = true
 		default:
-			h.noteCoverage(e.Status.GetCoverage())
+			h.noteCoverage(resp.GetApp(), e.Status.GetCoverage())
 		}
 	}
 }
 
-// noteCoverage takes the router's coverage of an app at home.
-func (h *Home) noteCoverage(cov *clusterv1.Coverage) {
+// noteCoverage takes the router's coverage of an app at home. Before the app's list, the router is only asking for it.
+func (h *Home) noteCoverage(name string, cov *clusterv1.Coverage) {
 	switch cov.GetState() {
 	case clusterv1.CoverageState_COVERAGE_STATE_LIVE:
 		h.router.seesHome = true
 	case clusterv1.CoverageState_COVERAGE_STATE_STALE, clusterv1.CoverageState_COVERAGE_STATE_UNREACHABLE:
-		h.router.seesHome = false
+		if h.c.storeOf(name, h.c.Place.Home).p.listed {
+			h.router.seesHome = false
+		}
 	}
 	h.chooseSource(false)
 }

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 // homed is a catalog whose home is iad. Its machines belong to web, and have a digit as their id.
@@ -20,17 +22,7 @@ type homed struct {
 	now  time.Time
 	apps map[string]*core.App
 
-	at       uint64             // the position of the worker in the next messages; 0 for none
-	verdicts *routerv1.Verdicts // that the router renews; nil for none
-}
-
-// deliver passes a message to a Core on each stream on which a router would send it.
-func deliver(c *core.Core, m *routerv1.WatchResponse, now time.Time) {
-	atHome := m.GetApp() != "" && m.GetRegion() == c.Place.Home
-	if c.Place.Home != "" && m.GetBatchEnd() == nil && (atHome || m.GetRegion() == "") {
-		c.StepHome(m, now)
-	}
-	c.Step(m, now) // it drops what concerns only the home
+	at uint64 // the position of the worker in the next messages; 0 for none
 }
 
 func withDigit(id string) *regionv1.Machine { return machine(id, "10.0.0."+id) }
@@ -65,30 +57,30 @@ func (h *homed) position() claim.Position {
 	return claim.Position{Boot: 1, Sequence: h.at}
 }
 
-// router sends messages, each on the stream that has its region.
+// router sends messages of the router.
 func (h *homed) router(messages ...*routerv1.WatchResponse) {
 	for _, m := range messages {
-		if m.GetApp() != "" && m.GetRegion() == "iad" && h.Place.Home != "" {
+		if m.GetRegion() == "iad" {
 			m.WorkerPosition = h.position().Proto()
-			h.StepHome(m, h.now)
-		} else {
-			h.Step(m, h.now)
 		}
+		h.Step(m, h.now)
 		maps.Copy(h.apps, h.Ready())
 	}
 }
 
-func (h *homed) announce() {
-	if h.Place.Home != "" {
-		h.StepHome(in("", announced(true, map[string]clusterv1.CoverageState{"iad": live})), h.now)
-	}
-	h.router(in("", announced(true, map[string]clusterv1.CoverageState{"ams": live, "iad": live})))
-}
+func (h *homed) announce() { h.router(in("", announced(true, liveRegions("ams", "iad")))) }
 
-func (h *homed) judge(v *routerv1.Verdicts) {
-	h.verdicts = v
-	h.StepHome(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_Verdicts{Verdicts: v}}, h.now)
-	maps.Copy(h.apps, h.Ready())
+// relist ends the router's stream, which the catalog must have asked for, and lists the home on the next one.
+func (h *homed) relist(ids ...string) {
+	h.t.Helper()
+	if !h.NeedsRestart() {
+		h.t.Fatal("the catalog does not ask for a new list")
+	}
+	h.Lost(h.now)
+	h.connect()
+	h.list("iad", ids...)
+	h.list("ams", "9")
+	h.announce()
 }
 
 func (h *homed) connect() {
@@ -96,13 +88,10 @@ func (h *homed) connect() {
 	status := in("iad", pruned)
 	status.App = ""
 	h.router(status)
-	h.judge(&routerv1.Verdicts{})
-	h.verdicts = nil
 }
 
 func (h *homed) loseRouter() {
 	h.Lost(h.now)
-	h.verdicts = nil
 	h.pass(time.Second)
 }
 
@@ -116,14 +105,14 @@ func (h *homed) list(region string, ids ...string) {
 
 func (h *homed) node(e core.NodeEvent) {
 	e.App = "web"
-	h.StepNode(e, h.now)
+	h.Home.StepNode(e, h.now)
 	maps.Copy(h.apps, h.Ready())
 }
 
 func (h *homed) watchMachines(ready bool, machines ...*regionv1.Machine) {
 	connected := core.NodeEvent{Kind: core.NodeConnected, Ready: ready}
 	if h.at != 0 {
-		connected.Positions = map[string]claim.Position{"w1": h.position()}
+		connected.Positions = follow.Positions{"w1": h.position()}
 	}
 	list := core.NodeEvent{Kind: core.NodeList}
 	for _, m := range machines {
@@ -164,9 +153,6 @@ func (h *homed) pass(d time.Duration) {
 			h.Tick(h.now)
 		}
 		maps.Copy(h.apps, h.Ready())
-		if h.verdicts != nil {
-			h.judge(h.verdicts)
-		}
 	}
 }
 
@@ -182,7 +168,7 @@ func (h *homed) want(want string) {
 			words = append(words, "complete")
 		}
 	}
-	if h.Direct() {
+	if h.Home.Direct() {
 		words = append(words, "direct")
 	}
 	if got := strings.Join(words, " "); got != want {
@@ -205,137 +191,129 @@ func TestARouterAloneChangesNothingAtHome(t *testing.T) {
 	h.want("2 complete")
 }
 
-func TestADeployAppliesAfterASecondWithoutAVerdict(t *testing.T) {
-	h := warmHomed(t)
-	h.deploy("1", "2")
-	h.pass(900 * time.Millisecond)
-	h.want("1 complete")
-	h.pass(100 * time.Millisecond)
-	h.want("2 direct")
-	h.router(in("iad", withDigit("2")), in("iad", ended("1")))
-	h.want("2 complete")
-}
-
-func TestAStallOfTheProcessDoesNotUseUpTheSecond(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.now = h.now.Add(time.Minute)
-	h.pass(core.TickEvery)
-	h.want("1 complete")
-}
-
-func TestAWaitLapsesUnlessItIsRenewed(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.judge(&routerv1.Verdicts{WaitingApps: []string{"web"}, WaitedMs: 100})
-	h.pass(3 * time.Second)
-	h.want("1 complete")
-	h.judge(&routerv1.Verdicts{WaitingApps: []string{"web"}, WaitedMs: 60_000})
-	h.verdicts = nil
-	h.pass(time.Second)
-	h.want("1 2 direct")
-}
-
-func holding() *routerv1.Verdicts { return &routerv1.Verdicts{HeldApps: []string{"web"}} }
-
-func TestAHoldOutlastsItsRouterAndLetsAFixThrough(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.judge(holding())
-	h.pass(time.Minute)
-	h.want("1")
-	h.loseRouter()
-	h.watchNode(true, "1", "2")
-	h.publish("3")
-	h.want("1 3 direct")
-	h.connect() // a router that knows no hold, and has no list yet
-	h.pass(time.Minute)
-	h.want("1 3 direct")
-	h.list("iad", "1", "2", "3")
-	h.want("1 2 3")
-}
-
-func TestARouterThatHasLostTheHomeTakesItsLatestHoldsBack(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.judge(holding())
-	h.pass(time.Minute)
-	h.publish("3")
-	h.pass(10 * time.Second)
-	h.judge(&routerv1.Verdicts{Outdated: true})
-	h.pass(time.Second)
-	h.want("1 3 direct")
-}
-
-func TestARouterThatHasLostTheHomeLeavesTheSuspectsHeld(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.judge(holding())
-	h.pass(5 * time.Second)
-	h.judge(&routerv1.Verdicts{Outdated: true})
-	h.pass(time.Minute)
-	h.want("1 complete")
-}
-
-func TestAMachineThatIsWithdrawnWhileItWaitsIsNeverServed(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.pass(500 * time.Millisecond)
-	h.end("2")
-	for range 20 {
-		h.pass(core.TickEvery)
-		h.want("1 complete")
+func TestAChangeAtHomeAppliesAtOnceWhateverTheRouterDoes(t *testing.T) {
+	for name, router := range map[string]func(*homed){
+		"it lags":          func(*homed) {},
+		"it is gone":       (*homed).loseRouter,
+		"it rules out iad": func(h *homed) { h.router(in("iad", pruned)) },
+		"it drops the app": func(h *homed) {
+			h.router(&routerv1.WatchResponse{App: "web", Event: &routerv1.WatchResponse_Left{}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := warmHomed(t)
+			router(h)
+			h.wantAt("10.0.0.1")
+			h.change(machine("1", newAddress))
+			h.wantAt(newAddress)
+			h.end("1")
+			h.wantAt("")
+		})
 	}
 }
 
-func TestANewProxyStartsWithWhatTheOthersHave(t *testing.T) {
+// The catalog is 2 s old, and web has no machine in ams.
+func TestAnEmptyAnswerIsCompleteOnlyIfTheHomeIsCovered(t *testing.T) {
+	unreachable := clusterv1.CoverageState_COVERAGE_STATE_UNREACHABLE
+	for name, tc := range map[string]struct {
+		node, ready     bool
+		router          clusterv1.CoverageState // of web at home; zero without a router
+		whole, complete bool
+	}{
+		"nobody answers":                      {},
+		"a ready node alone":                  {node: true, ready: true, whole: true},
+		"an unready node alone":               {node: true, whole: true},
+		"a router lists no machine":           {router: live, whole: true, complete: true},
+		"a router rules the home out":         {router: pruned, whole: true, complete: true},
+		"a router has lost the home":          {router: stale, whole: true},
+		"a router cannot reach the home":      {router: unreachable, whole: true},
+		"and a ready node lists no machine":   {node: true, ready: true, router: unreachable, whole: true, complete: true},
+		"and an unready node lists none":      {node: true, router: unreachable, whole: true},
+		"a live router beside an unready one": {node: true, router: live, whole: true, complete: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := coldHomed(t)
+			if tc.router != 0 {
+				h.connect()
+				h.router(in("iad", tc.router))
+				if tc.router == live {
+					h.list("iad")
+				}
+				h.router(in("", announced(covers(tc.router), map[string]clusterv1.CoverageState{"iad": tc.router})))
+			}
+			if tc.node {
+				h.watchNode(tc.ready)
+			}
+			h.pass(2 * time.Second)
+			if a := cmp.Or(h.apps["web"], &core.App{}); a.Whole != tc.whole || a.Complete != tc.complete {
+				t.Errorf("%+v", a)
+			}
+		})
+	}
+}
+
+func covers(s clusterv1.CoverageState) bool { return s == live || s == pruned }
+
+func TestAMachineIsComingWhileTheRouterAsksTheHome(t *testing.T) {
 	h := coldHomed(t)
-	h.watchMachines(true, machine("1", "10.0.0.66"), withDigit("2"))
 	h.connect()
-	h.judge(holding())
-	h.list("iad", "1")
-	h.pass(time.Minute)
-	h.want("1")
-	h.wantAt("10.0.0.1")
-}
-
-func TestADenialTakesAMachineBack(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.router(in("iad", withDigit("2")), in("iad", ended("2")))
-	h.judge(&routerv1.Verdicts{DeniedMachines: []*routerv1.DeniedMachine{{App: "web", Worker: "w1", Id: "2"}}})
-	h.publish("3")
-	h.router(in("iad", withDigit("3")))
-	h.pass(time.Minute)
-	h.want("1 3 complete")
-	if !h.apps["web"].HeldAtHome {
-		t.Error("the app does not show the denial")
-	}
-}
-
-func TestADeniedAppStaysAsItWasOverARestartOfTheRouter(t *testing.T) {
-	h := warmHomed(t)
-	h.judge(&routerv1.Verdicts{DeniedApps: []string{"web"}})
-	h.deploy("1", "2")
-	h.pass(time.Minute)
-	h.loseRouter()
-	h.want("1 direct")
-}
-
-func TestANewAppIsComingUntilItApplies(t *testing.T) {
-	h := warmHomed(t)
-	h.end("1")
-	h.router(in("ams", ended("9")), in("iad", pruned))
+	h.router(in("", announced(true, map[string]clusterv1.CoverageState{"iad": pruned})))
 	h.want("complete")
-	h.publish("2")
+	h.router(in("iad", stale))
 	if a := h.apps["web"]; a.Complete || a.ComingSince.IsZero() {
 		t.Errorf("%+v", a)
 	}
-	if requests := h.TakeHomeRequests(); len(requests) != 1 || requests[0].GetHomeApp() != "web" {
-		t.Errorf("the router is told %v", requests)
+}
+
+func TestAnAppWaitsForTheListOfAReadyNode(t *testing.T) {
+	h := coldHomed(t)
+	h.node(core.NodeEvent{Kind: core.NodeConnected, Ready: true})
+	h.node(core.NodeEvent{Kind: core.NodeSynced})
+	h.connect()
+	h.list("iad", "1")
+	h.list("ams", "9")
+	h.announce()
+	if a := h.apps["web"]; a.Whole {
+		t.Errorf("the foreign machines count as an answer: %+v", a)
 	}
-	h.pass(time.Second)
-	h.want("2 direct")
+	h.node(nodeEvent(core.NodeList, nil, withDigit("1")))
+	h.want("1 complete")
+}
+
+func TestACatalogSettlesOnlyOnceItsHomeIsCovered(t *testing.T) {
+	h := coldHomed(t)
+	h.watchNode(false, "1")
+	h.pass(time.Minute)
+	h.want("1 direct")
+	if h.Home.Settled() {
+		t.Error("an unready node has settled it")
+	}
+	if h.watchNode(true, "1"); !h.Home.Settled() {
+		t.Error("a ready node has not settled it")
+	}
+}
+
+func TestACatalogWithoutANodeSettlesByItsRouter(t *testing.T) {
+	h := coldHomed(t)
+	h.nextRouter(live, 0, withDigit("1"))
+	if h.pass(11 * time.Second); !h.Home.Settled() {
+		t.Error("not settled")
+	}
+}
+
+func TestTheAgeOfTheHomeCountsFromItsLastSource(t *testing.T) {
+	h := warmHomed(t)
+	h.loseRouter()
+	h.pass(time.Minute)
+	h.Forget("web") // so ams does not count
+	if h.pass(time.Second); !h.apps["web"].StaleSince.IsZero() {
+		t.Errorf("with a ready node: %+v", h.apps["web"])
+	}
+	lostAt := h.now
+	h.node(core.NodeEvent{Kind: core.NodeEnded})
+	if h.pass(time.Minute); !h.apps["web"].StaleSince.Equal(lostAt) {
+		t.Errorf("stale since %v, want %v", h.apps["web"].StaleSince, lostAt)
+	}
 }
 
 func TestAHomeThatOnlyTheRouterCannotSeeIsNotSilent(t *testing.T) {
@@ -343,9 +321,9 @@ func TestAHomeThatOnlyTheRouterCannotSeeIsNotSilent(t *testing.T) {
 	h.router(in("iad", stale))
 	h.want("1 complete")
 	h.deploy("1", "2")
-	h.pass(time.Second)
-	h.want("2 direct")
+	h.want("2 complete")
 	h.node(core.NodeEvent{Kind: core.NodeLost})
+	h.pass(time.Second)
 	h.want("2 9")
 }
 
@@ -369,14 +347,14 @@ func TestTheHomeAnswersFirstButASlowRouterIsAwaited(t *testing.T) {
 	}
 	h.watchNode(true, "1")
 	h.pass(time.Minute)
-	if a := h.apps["*"]; !a.Whole || a.WasCovered || h.Settled() {
+	if a := h.apps["*"]; !a.Whole || a.WasCovered || h.Home.Settled() {
 		t.Fatalf("all apps: %+v", a)
 	}
 	all := in("", announced(false, nil))
 	all.App = "*"
 	h.router(all)
-	if !h.Settled() || h.apps["*"].Covered {
-		t.Errorf("settled: %v; all apps: %+v", h.Settled(), h.apps["*"])
+	if !h.Home.Settled() || h.apps["*"].Covered {
+		t.Errorf("settled: %v; all apps: %+v", h.Home.Settled(), h.apps["*"])
 	}
 }
 
@@ -385,11 +363,11 @@ func TestWithoutARouterTheHomeSettlesLaterThanItAnswers(t *testing.T) {
 	h.watchNode(true, "1")
 	h.loseRouter()
 	h.want("1 direct")
-	if !h.apps["*"].Whole || h.Settled() {
-		t.Fatalf("settled: %v; all apps: %+v", h.Settled(), h.apps["*"])
+	if !h.apps["*"].Whole || h.Home.Settled() {
+		t.Fatalf("settled: %v; all apps: %+v", h.Home.Settled(), h.apps["*"])
 	}
 	h.pass(10 * time.Second)
-	if !h.Settled() {
+	if !h.Home.Settled() {
 		t.Error("not settled")
 	}
 	h.end("1")

@@ -36,7 +36,7 @@ func TestAMachineThatNewHostsLackLosesItsSocketOnlyToAnotherConfirmedApp(t *test
 			h.pass(time.Minute)
 			h.watchMachines(false)
 			h.wantAt("10.0.0.1")
-			h.StepNode(core.NodeEvent{Kind: core.NodeChange, App: c.app, Rows: []core.NodeRow{{Machine: c.rival}}}, h.now)
+			h.Home.StepNode(core.NodeEvent{Kind: core.NodeChange, App: c.app, Rows: []core.NodeRow{{Machine: c.rival}}}, h.now)
 			maps.Copy(h.apps, h.Ready())
 			h.wantAt(c.want)
 			h.watchMachines(false) // the rival has ended, or another node lacks it

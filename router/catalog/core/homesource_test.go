@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 // deployedAlone has replaced machine 1 by machine 2 at position 7, and its router has not heard of that.
@@ -33,7 +33,8 @@ func (h *homed) wantFallback(want string) {
 func TestWithoutAReadyNodeTheRouterIsTheSourceAndTheReportSaysSo(t *testing.T) {
 	h := warmHomed(t)
 	h.node(core.NodeEvent{Kind: core.NodeStale})
-	h.list("iad", "2")
+	h.pass(time.Second)
+	h.relist("2")
 	h.want("2 complete")
 	h.wantFallback("")
 	h.pass(5 * time.Second)
@@ -47,6 +48,7 @@ func TestWithoutAReadyNodeTheRouterIsTheSourceAndTheReportSaysSo(t *testing.T) {
 func TestANodeThatLagsMovesNoMachineBack(t *testing.T) {
 	for _, ready := range []bool{true, false} {
 		h := deployedAlone(t)
+		h.loseRouter()
 		h.at = 6
 		h.watchNode(ready, "1")
 		h.pass(20 * time.Second)
@@ -58,28 +60,56 @@ func TestANodeThatLagsMovesNoMachineBack(t *testing.T) {
 	}
 }
 
-func TestARouterThatLagsMovesNoMachineBack(t *testing.T) {
+func TestARouterThatLagsBringsNoEndedMachineBack(t *testing.T) {
 	h := deployedAlone(t)
 	h.node(core.NodeEvent{Kind: core.NodeLost})
+	h.pass(time.Second)
 	h.at = 6
-	h.router(in("iad", machine("1", "10.0.0.11")))
+	h.relist("1")
 	h.pass(20 * time.Second)
-	h.want("2")
-	h.at = 8
-	h.router(in("iad", withDigit("3")))
-	h.want("2 3")
+	h.wantAt("")
+	h.say(7, withDigit("2"), ended("1"))
+	h.want("2 complete")
 }
 
-func TestAnAppThatTheNodeHasOnlyNamedComesFromTheRouterOnceTheNodeIsSilent(t *testing.T) {
-	h := coldHomed(t)
-	h.at = 9
-	h.connect()
-	h.watchNode(true)
-	h.node(core.NodeEvent{Kind: core.NodeFound})
+func TestAnotherReadyNodeWithinASecondNeedsNoListOfTheRouter(t *testing.T) {
+	h := warmHomed(t)
 	h.node(core.NodeEvent{Kind: core.NodeEnded})
-	h.at = 8
-	h.list("iad", "1")
-	h.want("1")
+	h.pass(900 * time.Millisecond)
+	h.want("1 complete")
+	h.watchNode(true, "2")
+	h.pass(time.Minute)
+	h.want("2 complete")
+	if h.NeedsRestart() || h.Home.TakeRelist() {
+		t.Error("it asks for a new list")
+	}
+}
+
+func TestTheRouterStandsInForASilentNodeUntilItListsAnew(t *testing.T) {
+	h := warmHomed(t)
+	h.node(core.NodeEvent{Kind: core.NodeEnded})
+	h.pass(time.Second)
+	h.relist("2")
+	h.want("2 complete")
+	if h.node(core.NodeEvent{Kind: core.NodeResumed}); !h.Home.TakeRelist() {
+		t.Fatal("the node need not list anew")
+	}
+	h.watchNode(true, "3")
+	h.want("3 complete")
+}
+
+func TestANewAppOfTheRouterDoesNotMakeAnUnreadyNodeTheSource(t *testing.T) {
+	h := coldHomed(t)
+	h.nextRouter(live, 5, withDigit("1"))
+	h.watchNode(false)
+	asks := in("iad", stale)
+	asks.App = "api"
+	if h.router(asks); h.Home.TakeRelist() {
+		t.Error("the source has changed")
+	}
+	if h.router(in("iad", stale)); !h.Home.TakeRelist() {
+		t.Error("a router that has lost the home stays the source")
+	}
 }
 
 func TestWritesThatAReadyNodeNeverGetsCountAsLost(t *testing.T) {
@@ -94,7 +124,7 @@ func TestANodeThatCatchesUpWithoutAChangeIsBelieved(t *testing.T) {
 	h := deployedAlone(t)
 	h.at = 6
 	h.watchNode(true, "1") // at position 9, the deploy is undone
-	h.node(core.NodeEvent{Kind: core.NodePositions, Positions: map[string]claim.Position{"w1": {Boot: 1, Sequence: 9}}})
+	h.node(core.NodeEvent{Kind: core.NodePositions, Positions: follow.Positions{"w1": {Boot: 1, Sequence: 9}}})
 	h.want("1 complete")
 }
 
@@ -115,6 +145,9 @@ func TestANodeThatIsCutOffDoesNotOverruleARouterThatSeesTheHome(t *testing.T) {
 	suspect := withDigit("1")
 	suspect.Suspect = true
 	h.change(suspect)
+	h.pass(time.Second)
+	h.relist("1")
+	h.change(suspect)
 	h.pass(time.Minute)
 	h.want("1 complete")
 }
@@ -126,10 +159,10 @@ func TestTheListOfAStaleNodeAddsToTheSavedFile(t *testing.T) {
 	if _, err := h.Load(saved, "", h.now); err != nil {
 		t.Fatal(err)
 	}
-	h.watchNode(false, "2")
+	h.watchMachines(false, listening("2"))
 	h.loseRouter()
 	h.want("1 2 direct")
-	h.watchNode(true, "2")
+	h.watchMachines(true, listening("2"))
 	h.want("2 direct")
 }
 
@@ -173,14 +206,6 @@ func TestTheEndOfABootInAnUnreadyNodesListTakesTheTraffic(t *testing.T) {
 	h.wantAt("10.0.0.11")
 }
 
-func TestTheEndOfABootWaitsForNoRouterAndNoReplacement(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.judge(holding())
-	h.watchMachines(false, afterBoot(), withDigit("2"))
-	h.wantAt("")
-}
-
 func TestAnOldEndOfABootTakesNoTraffic(t *testing.T) {
 	h := coldHomed(t)
 	h.at = 9
@@ -193,9 +218,8 @@ func TestAnOldEndOfABootTakesNoTraffic(t *testing.T) {
 func TestARouterThatSeesTheHomeOverrulesANodeThatNeverCatchesUp(t *testing.T) {
 	h := warmHomed(t)
 	h.watchMachines(false, afterBoot())
-	h.pass(29 * time.Second)
-	h.wantAt("")
-	h.pass(2 * time.Second)
+	h.pass(time.Second)
+	h.relist("1")
 	h.wantAt("10.0.0.1")
 	h.loseRouter()
 	h.wantAt("10.0.0.1")

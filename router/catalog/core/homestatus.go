@@ -23,7 +23,7 @@ func (h *Home) show(name string) {
 	}
 	a := c.appOrNew(name)
 	p := a.parts[c.Place.Home]
-	if p != nil && len(p.claims) == 0 && !p.listed && !c.follower(c.Place.Home).HasDoubts(c.storeOf(name, c.Place.Home)) {
+	if p != nil && c.storeOf(name, c.Place.Home).isBlank() {
 		c.storeOf(name, c.Place.Home).drop(false)
 		p = nil
 	}
@@ -64,7 +64,7 @@ func (h *Home) statusOf(a *app, isListed bool) homeStatus {
 		s.staleSince = h.node.readyAt
 	}
 	s.answered = s.answered || p.synced && !h.fromNode
-	s.covered = !h.fromNode && p.synced && p.staleSince.IsZero()
+	s.covered = !h.fromNode && s.answered && p.staleSince.IsZero()
 	s.silent = p.isSilent() && !(h.fromNode && h.node.ready)
 	return s
 }

@@ -118,7 +118,7 @@ func TestAnOutdatedRouteDoesNotLeadToStaging(t *testing.T) {
 	for _, region := range []string{"iad", "ams"} {
 		c := startedWithRoutes()
 		c.feed(labelled(region, 1, "shop.x"), labelled(region, 2, "staging.x"))
-		outdated, _ := c.Routes(now).Match("shop.x", "/")
+		outdated, _ := c.Routes.Table(now).Match("shop.x", "/")
 		c.feed(labelled(region, 1, "shop.x", func(m *regionv1.Machine) {
 			m.Current = false
 			m.Routable = false

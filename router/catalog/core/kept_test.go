@@ -86,21 +86,9 @@ func TestANewProxyGetsARestoredMachineOnceItsDaemonListsIt(t *testing.T) {
 	wantPool(t, h.apps["web"], "1@10.0.0.1")
 }
 
-func TestARestoredMachineUndoesNoWithdrawalThatWaits(t *testing.T) {
+func TestARestoredMachineUndoesNoEnd(t *testing.T) {
 	h := warmHomed(t)
 	h.deploy("1", "2")
-	wantPool(t, h.apps["web"], "1@10.0.0.1")
 	h.change(restored("1", "10.0.0.1"))
-	h.pass(2 * time.Second)
 	wantPool(t, h.apps["web"], "2@10.0.0.2")
-}
-
-func TestARestoredMachineReleasesNoHeldChange(t *testing.T) {
-	h := warmHomed(t)
-	h.change(machine("1", "10.0.0.66"))
-	h.judge(holding())
-	h.change(restored("1", "10.0.0.11"))
-	h.router(in("iad", restored("1", "10.0.0.11")))
-	h.pass(5 * time.Second)
-	wantPool(t, h.apps["web"], "1@10.0.0.1")
 }

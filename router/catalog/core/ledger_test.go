@@ -43,7 +43,7 @@ func newTwins(seed uint64) *twins {
 		c := core.New("")
 		c.Place.Home = []string{"iad", "iad", "iad", ""}[seed%4]
 		c.KeepRoutes = seed%5 != 0
-		c.ProbeMachines(func() []string { return []string{"192.0.2.1:1"} }, func(netip.Addr) bool { return false }, now)
+		c.Probes.Start(func() []string { return []string{"192.0.2.1:1"} }, func(netip.Addr) bool { return false }, now)
 		c.Connected()
 		w.cores[i] = c
 	}
@@ -61,8 +61,8 @@ func newTwins(seed uint64) *twins {
 
 func (w *twins) step(messages ...*routerv1.WatchResponse) {
 	for _, m := range messages {
-		deliver(w.cores[0], m, w.now)
-		deliver(w.cores[1], m, w.now)
+		w.cores[0].Step(m, w.now)
+		w.cores[1].Step(m, w.now)
 	}
 }
 
@@ -149,12 +149,12 @@ func (w *twins) install() {
 	w.now = w.now.Add(300 * time.Millisecond)
 	w.cores[1].DropLedgers()
 	for i, c := range w.cores {
-		attempts, _ := c.Probe(w.now)
+		attempts, _ := c.Probes.Next(w.now)
 		if app, changed := c.Ready()["web"]; changed {
 			w.apps[i] = app
 		}
 		for _, a := range attempts {
-			c.Probed(a, []probe.Outcome{probe.Open, probe.Refused, probe.NoAnswer}[len(a.Address)%3], w.now)
+			c.Probes.Done(a, []probe.Outcome{probe.Open, probe.Refused, probe.NoAnswer}[len(a.Address)%3], w.now)
 		}
 	}
 	if w.cores[0].Work() < w.cores[1].Work() {
@@ -186,7 +186,7 @@ func (w *twins) difference() string {
 		return "the app"
 	case !proto.Equal(&reports[0], &reports[1]):
 		return "the report"
-	case !slices.Equal(updated.Routes(w.now).All(), anew.Routes(w.now).All()), !slices.Equal(updated.Routes(w.now).Refusals(), anew.Routes(w.now).Refusals()):
+	case !slices.Equal(updated.Routes.Table(w.now).All(), anew.Routes.Table(w.now).All()), !slices.Equal(updated.Routes.Table(w.now).Refusals(), anew.Routes.Table(w.now).Refusals()):
 		return "the routes"
 	case !bytes.Equal(updated.Append(nil, "test", now), anew.Append(nil, "test", now)):
 		return "the file"

@@ -15,14 +15,9 @@ func copyOf(address string, epoch uint64, movedTo string) *regionv1.Machine {
 	return m
 }
 
-func (h *homed) publishWithGo(m *regionv1.Machine) {
-	h.change(m)
-	h.router(in("iad", m))
-}
-
 func TestACopyThatHasMovedAbroadLosesItsTrafficAlsoAfterARestart(t *testing.T) {
 	h := warmHomed(t)
-	h.publishWithGo(copyOf("10.0.0.1", 1, "ams/w1"))
+	h.change(copyOf("10.0.0.1", 1, "ams/w1"))
 	h.wantAt("10.0.0.1")
 	h.router(in("ams", copyOf("10.0.9.1", 2, "")))
 	h.wantAt("10.0.9.1")
@@ -40,7 +35,7 @@ func TestACopyThatHasMovedAbroadLosesItsTrafficAlsoAfterARestart(t *testing.T) {
 func TestACopyThatHasMovedHomeHidesTheForeignOne(t *testing.T) {
 	h := warmHomed(t)
 	h.router(in("ams", copyOf("10.0.9.1", 1, "iad/w1")))
-	h.publishWithGo(copyOf("10.0.0.1", 2, ""))
+	h.change(copyOf("10.0.0.1", 2, ""))
 	if a := h.apps["web"]; len(a.Candidates) != 2 || a.Endpoints[0].Contested {
 		t.Errorf("%+v", a)
 	}

@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 func liveRegions(regions ...string) map[string]clusterv1.CoverageState {
@@ -235,8 +236,8 @@ func TestAReadyNodeThatLagsConfirmsNoDeadMachine(t *testing.T) {
 			for _, m := range tt.listed {
 				list.Rows = append(list.Rows, core.NodeRow{Machine: m, Position: p.position()})
 			}
-			p.StepNode(core.NodeEvent{Kind: core.NodeConnected, Ready: true, Positions: map[string]claim.Position{dead.Worker: p.position()}}, p.now)
-			p.StepNode(list, p.now)
+			p.Home.StepNode(core.NodeEvent{Kind: core.NodeConnected, Ready: true, Positions: follow.Positions{fleet.Worker(dead.Worker): p.position()}}, p.now)
+			p.Home.StepNode(list, p.now)
 			p.install()
 			if tt.outage == 0 {
 				p.run(6 * time.Second)
@@ -380,8 +381,8 @@ func TestAConfirmedMachineWithoutARouteSeesNoProbe(t *testing.T) {
 	p.run(500 * time.Millisecond)
 	p.startRouter()
 	p.run(time.Minute) // the nodes' port is closed
-	p.follow(false, p.atHome...)
 	p.send(in("iad", stale))
+	p.follow(false, p.atHome...)
 	p.run(time.Minute) // a node that is not ready
 	delete(p.tried, "10.0.0.9:80")
 	if len(p.tried) > 0 {
@@ -453,10 +454,10 @@ func FuzzLoadFindings(f *testing.F) {
 	f.Add([]byte(`[{"app":"web","region":"iad","worker":"w1","id":"1","address":"","finding":"displaced"},null]`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		p := coldProbed(t)
-		if p.LoadFindings(data) != nil {
+		if p.Probes.Load(data) != nil {
 			return
 		}
-		p.StepNode(core.NodeEvent{Kind: core.NodeChange, App: "web", Rows: []core.NodeRow{{Machine: withNodeDown(listening("1"))}}}, p.now)
+		p.Home.StepNode(core.NodeEvent{Kind: core.NodeChange, App: "web", Rows: []core.NodeRow{{Machine: withNodeDown(listening("1"))}}}, p.now)
 		p.run(3 * time.Second)
 		p.follow(true, listening("1"))
 		p.run(3 * time.Second)

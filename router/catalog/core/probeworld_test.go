@@ -35,7 +35,7 @@ type probed struct {
 	silent  map[string]bool // hosts and sockets that drop packets
 	closed  map[string]bool // sockets that refuse
 	cutOff  bool            // the catalog's own network is down
-	again   time.Time       // as Probe has asked
+	again   time.Time       // as Probes.Next has asked
 	pending []probeInFlight
 	began   []time.Time    // of all attempts
 	tried   map[string]int // by address

@@ -40,22 +40,20 @@ func TestOnlyALaterRemovalEndsTheMachinesOfAFile(t *testing.T) {
 			if diff := cmp.Diff(test.want, back.ids()); diff != "" {
 				t.Errorf("endpoints (-want +got):\n%s", diff)
 			}
-			if back.TakeRestart() {
+			if back.NeedsRestart() {
 				t.Error("it asks for new streams, although the router assumes nothing")
 			}
 		})
 	}
 }
 
-func TestARemovalEndsAStreamThatResumesFromForgottenMachines(t *testing.T) {
+func TestARemovalEndsAStreamThatHasListedForgottenMachines(t *testing.T) {
 	c := served()
-	bookmark := in("ams", live)
-	bookmark.Position = []byte("p")
-	c.feed(removal("ams", 0), bookmark)
+	c.feed(removal("ams", 0))
 	c.Lost(now)
 	c.Connected()
-	c.feed(removal("ams", 5))
-	if !c.TakeRestart() || len(c.Position([]string{"web"}, 100)) > 0 {
+	c.feed(in("ams", &routerv1.RegionReset{}), in("ams", machine("a", "10.0.0.1")), removal("ams", 5))
+	if !c.NeedsRestart() {
 		t.Error("the router would not list the region anew")
 	}
 }
@@ -76,7 +74,7 @@ func TestARemovedHomeKeepsOnlyWhatAReadyNodeLists(t *testing.T) {
 
 	h.watchNode(true, "1")
 	h.pass(2 * time.Second)
-	h.want("1 direct")
+	h.want("1")
 }
 
 // The router can see the region's return before it has sent the number of its removal.

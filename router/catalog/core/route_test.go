@@ -47,7 +47,7 @@ func labelled(region string, n int, label string, changes ...func(*regionv1.Mach
 func (c *catalog) wantPool(t *testing.T, at time.Time, host, want string) {
 	t.Helper()
 	got := "no route"
-	if r, found := c.Routes(at).Match(host, "/"); found {
+	if r, found := c.Routes.Table(at).Match(host, "/"); found {
 		candidates := c.app.Candidates
 		if candidates == nil {
 			candidates = c.app.Endpoints
@@ -84,10 +84,10 @@ func TestAMachineThatTheEdgeMayNotUseClaimsNoRoute(t *testing.T) {
 func TestARouteTakesTheProtocolOfTheMachinesThatServe(t *testing.T) {
 	c := startedWithRoutes()
 	c.feed(labelled("iad", 1, "shop.x"))
-	before := c.Routes(now)
+	before := c.Routes.Table(now)
 	c.feed(labelled("iad", 2, "shop.x", func(m *regionv1.Machine) { m.Services[0].Protocol = "h2c" }))
 	c.wantPool(t, now, "shop.x", "http m1")
-	if c.Routes(now) != before {
+	if c.Routes.Table(now) != before {
 		t.Error("a further machine has changed the table")
 	}
 	c.feed(labelled("iad", 1, "shop.x", func(m *regionv1.Machine) { m.Routable = false }))
@@ -121,12 +121,12 @@ func TestTheOrderOfTheFirstListDecidesNoRoute(t *testing.T) {
 		m := labelled("iad", n+1, "shop.x")
 		m.App = app
 		c.feed(m)
-		c.Routes(now)
+		c.Routes.Table(now)
 	}
 	list := in("", announced(true, nil))
 	list.App = fleet.AllApps
 	c.feed(list)
-	if r, _ := c.Routes(now).Match("shop.x", "/"); r.App != "api" {
+	if r, _ := c.Routes.Table(now).Match("shop.x", "/"); r.App != "api" {
 		t.Errorf("got %#v", r)
 	}
 }
@@ -135,7 +135,7 @@ func TestTheHomeWinsARouteThatTheFileGivesToAnotherRegion(t *testing.T) {
 	const file = `{"fleet":"test","home":"iad","routes":[{"host":"shop.x","app":"typo","service":"http","protocol":"http",` +
 		`"region":"ams","since":"2026-01-01T00:00:00Z","skips_home":true,"provisional":true}],"decisions":null,"home_apps":null}`
 	c := startedWithRoutes()
-	if err := c.LoadRoutes([]byte(file), "test"); err != nil {
+	if err := c.Routes.Load([]byte(file), "test"); err != nil {
 		t.Fatal(err)
 	}
 	c.feed(labelled("iad", 1, "shop.x"))
@@ -147,7 +147,7 @@ func withVacantRoute() *catalog {
 	c := startedWithRoutes()
 	for _, label := range []string{"old.x", "shop.x"} {
 		c.feed(labelled("iad", 1, label))
-		c.Routes(now)
+		c.Routes.Table(now)
 	}
 	return c
 }
@@ -156,7 +156,7 @@ func TestRoutesSurviveTheFiles(t *testing.T) {
 	c := withVacantRoute()
 	loaded := keepingRoutes()
 	_, err := loaded.Load(c.Append(nil, "test", now), "test", now)
-	if err := errors.Join(err, loaded.LoadRoutes(c.EncodeRoutes("test"), "test")); err != nil {
+	if err := errors.Join(err, loaded.Routes.Load(c.Routes.Encode("test"), "test")); err != nil {
 		t.Fatal(err)
 	}
 	loaded.feed()
@@ -180,7 +180,7 @@ func TestAFileWithoutLabelsGivesNoAnswerAboutRoutes(t *testing.T) {
 	} {
 		c := keepingRoutes()
 		if tc.history != nil {
-			if err := c.LoadRoutes(tc.history.EncodeRoutes("test"), "test"); err != nil {
+			if err := c.Routes.Load(tc.history.Routes.Encode("test"), "test"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -193,41 +193,41 @@ func TestAFileWithoutLabelsGivesNoAnswerAboutRoutes(t *testing.T) {
 	}
 }
 
-func TestACanaryForgetsOnlyTheRoutesThatFailedTheirTrial(t *testing.T) {
-	c := withVacantRoute()
-	try := func(m *routerv1.WatchResponse, passes bool) {
-		m.OnTrial = true
-		c.feed(m, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_BatchEnd{BatchEnd: &routerv1.BatchEnd{Batch: 1}}})
-		c.Routes(now)
-		c.BeginCheck()
-		c.EndCheck(passes)
+func TestAProxyForgetsOnlyTheRoutesOfRowsThatItWithholds(t *testing.T) {
+	h := coldChecking(t)
+	h.KeepRoutes = true
+	h.warm()
+	for n, label := range []string{"good.x", "bad.x"} {
+		h.survive()
+		h.change(labelled("iad", n, label).GetMachine())
+		if _, found := h.Routes.Table(h.now).Match(label, "/"); !found {
+			t.Fatalf("%s has no route in its trial", label)
+		}
 	}
-	try(labelled("iad", 2, "good.x"), true)
-	try(labelled("iad", 3, "bad.x"), false)
-	c.wantPool(t, now, "bad.x", "http m3")
-	c.feed(in("iad", &regionv1.MachineGone{Worker: "w1", Id: "m2"}), in("iad", &regionv1.MachineGone{Worker: "w1", Id: "m3"}))
-	c.wantPool(t, now, "bad.x", "no route")
-	c.wantPool(t, now, "good.x", "http")
-	c.wantPool(t, now, "old.x", "http")
+	h.crash()
+	h.end("m0")
+	if all := h.Routes.Table(h.now).All(); len(all) != 1 || all[0].Pattern.String() != "good.x" || !all[0].Vacant() {
+		t.Errorf("the routes are %+v, want only the vacant good.x", all)
+	}
 }
 
 func TestAnEditedFileOfRoutesIsRefused(t *testing.T) {
-	file := withVacantRoute().EncodeRoutes("test")
+	file := withVacantRoute().Routes.Encode("test")
 	for old, edited := range map[string]string{"old.x": "shop.x", "shop.x": "a;b", `"web"`: `"a b"`, `"test"`: `"other"`, "{": ""} {
-		if err := keepingRoutes().LoadRoutes(bytes.Replace(file, []byte(old), []byte(edited), 1), "test"); !errors.Is(err, core.ErrFile) {
+		if err := keepingRoutes().Routes.Load(bytes.Replace(file, []byte(old), []byte(edited), 1), "test"); !errors.Is(err, core.ErrFile) {
 			t.Errorf("%s in place of %s: %v", edited, old, err)
 		}
 	}
 }
 
 func FuzzLoadRoutes(f *testing.F) {
-	f.Add(withVacantRoute().body(), withVacantRoute().EncodeRoutes("test"))
+	f.Add(withVacantRoute().body(), withVacantRoute().Routes.Encode("test"))
 	f.Fuzz(func(_ *testing.T, machines, routes []byte) {
 		c := keepingRoutes()
 		_, _ = c.Load(core.Seal(machines), "test", now)
-		_ = c.LoadRoutes(routes, "test")
+		_ = c.Routes.Load(routes, "test")
 		c.Ready()
-		c.Routes(now)
+		c.Routes.Table(now)
 	})
 }
 
@@ -238,7 +238,7 @@ func TestAnAppWithALabelIsNotCountedAsUnrouted(t *testing.T) {
 			c := startedWithRoutes()
 			c.KeepRoutes = keep
 			c.feed(labelled("iad", 1, "", traits(metadata)))
-			if _, got := c.Unrouted(1); got != want {
+			if _, got := c.Routes.Unrouted(1); got != want {
 				t.Errorf("KeepRoutes %v, %s: %d unrouted apps, want %d", keep, metadata, got, want)
 			}
 		}

@@ -14,11 +14,11 @@ func narrowed(t *testing.T, history []byte) *catalog {
 	c.Place.Home = "iad"
 	c.KeepRoutes = true
 	if history != nil {
-		if err := c.LoadRoutes(history, "f"); err != nil {
+		if err := c.Routes.Load(history, "f"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.Narrow(func(string) bool { return false })
+	c.Scope.Narrow(func(string) bool { return false })
 	c.Connected()
 	return c
 }
@@ -26,17 +26,17 @@ func narrowed(t *testing.T, history []byte) *catalog {
 func TestAnAppIsServedForADayAfterItLeftTheHome(t *testing.T) {
 	c := narrowed(t, nil)
 	c.feed(in("iad", machine("m1", "10.0.0.1")))
-	c.ExpireHomeApps(now.Add(-48 * time.Hour))
+	c.Scope.ExpireHomeApps(now.Add(-48 * time.Hour))
 	c.feed(in("iad", pruned))
-	c.ExpireHomeApps(now)
+	c.Scope.ExpireHomeApps(now)
 
-	c = narrowed(t, c.EncodeRoutes("f"))
-	c.ExpireHomeApps(now.Add(23 * time.Hour))
+	c = narrowed(t, c.Routes.Encode("f"))
+	c.Scope.ExpireHomeApps(now.Add(23 * time.Hour))
 	if c.feed(in("ams", machine("m2", "10.0.0.2"))); len(c.ids()) != 1 {
 		t.Errorf("after 23 hours it has the endpoints %v", c.ids())
 	}
-	c.ExpireHomeApps(now.Add(24 * time.Hour))
-	if c.feed(); c.app != nil || c.Serves("web") {
+	c.Scope.ExpireHomeApps(now.Add(24 * time.Hour))
+	if c.feed(); c.app != nil || c.Scope.Serves("web") {
 		t.Error("it is still served after a day")
 	}
 }

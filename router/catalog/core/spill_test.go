@@ -59,9 +59,9 @@ func TestASpillNamesItsFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := startedWithRoutes()
 			c.feed(in("iad", numbered(1, test.label)), in("ams", numbered(2, test.label)))
-			c.Routes(now)
+			c.Routes.Table(now)
 			c.feed(in("iad", test.event))
-			c.Routes(now)
+			c.Routes.Table(now)
 			if got := c.firstSpill(); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
@@ -87,15 +87,15 @@ func TestANewFaultOfASpillIsReportedAtOnce(t *testing.T) {
 func TestAnAppThatHasLeftCountsAsMovedAfterADay(t *testing.T) {
 	c := startedWithRoutes()
 	c.feed(in("iad", numbered(1, routed)), in("ams", numbered(2, routed)))
-	c.Routes(now)
+	c.Routes.Table(now)
 	c.feed(in("iad", withdrawn(numbered(1))))
-	c.Routes(now)
-	c.Routes(now.Add(route.KeepFor - 1))
+	c.Routes.Table(now)
+	c.Routes.Table(now.Add(route.KeepFor - 1))
 	if got := c.firstSpill(); got != "web 100 withdrawn" {
 		t.Errorf("within a day: %q", got)
 	}
 	c.TakeReportChanged()
-	c.Routes(now.Add(route.KeepFor))
+	c.Routes.Table(now.Add(route.KeepFor))
 	if got, reported := c.firstSpill(), c.TakeReportChanged(); got != "web 100 moved" || !reported {
 		t.Errorf("after a day: %q, reported: %v", got, reported)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/trial"
@@ -147,6 +148,12 @@ func (s store) hold(held *routerv1.MachineHeld, at fleetclaim.Position) {
 
 func (s store) gone(g *regionv1.MachineGone, at fleetclaim.Position) {
 	s.follower().Gone(s, follow.Key{Worker: fleet.Worker(g.GetWorker()), ID: fleet.MachineID(g.GetId())}, at, g.GetEnded())
+}
+
+// isBlank reports whether the part has no machine, no doubt and no word of the router.
+func (s store) isBlank() bool {
+	p := s.p
+	return len(p.claims) == 0 && !p.listed && p.state == clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !s.follower().HasDoubts(s)
 }
 
 // drop removes the part. ended says that the app has no machine in the region.

@@ -31,6 +31,11 @@ func (v version) Standing() follow.Standing {
 	return follow.Serving
 }
 
+func (v version) Addresses() []string {
+	addresses, _ := claim{data: v.Data}.sockets()
+	return addresses.strings(nil)
+}
+
 func (v version) Sockets() (all []evidence.Socket) {
 	cl := claim{data: v.Data}
 	if cl.isAsleep() {
