@@ -1,7 +1,6 @@
 package catalog_test
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
@@ -9,16 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -65,20 +59,6 @@ type router struct {
 	says  []*routerv1.WatchResponse // messages for each watch, sent when it asks for an app
 	moved chan struct{}
 	added []string
-	from  []string // positions from which the watches resumed
-	deaf  bool     // refuses every watch
-}
-
-func (r *router) refuse(all bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.deaf = all
-}
-
-func (r *router) begun() []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Clone(r.from)
 }
 
 func (e *edge) router(name string, says ...*routerv1.WatchResponse) *router {
@@ -117,17 +97,6 @@ func (r *router) Watch(stream routerv1.RouterService_WatchServer) error {
 		if err != nil {
 			return err
 		}
-		if hello := req.GetHello(); hello != nil {
-			r.mu.Lock()
-			deaf := r.deaf
-			if !deaf {
-				r.from = append(r.from, string(hello.GetPosition()))
-			}
-			r.mu.Unlock()
-			if deaf {
-				return status.Error(codes.Unavailable, "not yet")
-			}
-		}
 		if app := req.GetAddApp(); app != "" {
 			r.mu.Lock()
 			r.added = append(r.added, app)
@@ -153,9 +122,11 @@ func (r *router) Watch(stream routerv1.RouterService_WatchServer) error {
 	}
 }
 
-// WatchHome repeats Watch. A catalog takes its home's machines only from this stream.
-func (r *router) WatchHome(stream routerv1.RouterService_WatchHomeServer) error {
-	return r.Watch(stream)
+// list returns the messages of a whole list of the app web.
+func list(rows ...*routerv1.WatchResponse) []*routerv1.WatchResponse {
+	reset := &routerv1.WatchResponse{App: "web", Region: "iad", Event: &routerv1.WatchResponse_Reset_{Reset_: &routerv1.RegionReset{}}}
+	end := &routerv1.WatchResponse{App: "web", Region: "iad", Event: &routerv1.WatchResponse_Synced{Synced: &routerv1.RegionSynced{}}}
+	return append(append([]*routerv1.WatchResponse{reset, live}, rows...), end, synced(true))
 }
 
 func machine(id string) *routerv1.WatchResponse {
@@ -186,17 +157,7 @@ func start(t testing.TB, cfg catalog.Config) (*catalog.Client, func()) {
 		t.Fatal(err)
 	}
 	c.Watch("web")
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- c.Run(ctx) }()
-	stop := sync.OnceFunc(func() {
-		cancel()
-		if err := <-done; err != nil {
-			t.Errorf("catalog: %v", err)
-		}
-	})
-	t.Cleanup(stop)
-	return c, stop
+	return c, routertest.Run(t, c.Run)
 }
 
 // nobody returns an address on which no process listens.
@@ -462,35 +423,19 @@ func BenchmarkPublish(b *testing.B) {
 	}
 }
 
-// After its router is lost, a catalog resumes where it was. It never shows fewer machines
-// than before, and gets only the changes.
-func TestComesBackWithWhatItHas(t *testing.T) {
-	e := newEdge(t)
-	at := func(m *routerv1.WatchResponse, position string) *routerv1.WatchResponse {
-		m.Position = []byte(position)
-		return m
-	}
-	first := e.router("r1", machine("1"), live, at(machine("2"), "p1"), synced(true))
-	second := e.router("r2", live, machine("3"), synced(true)) // what changed since position p1
-	second.refuse(true)
-	c, _ := start(t, catalog.Config{Routers: []string{first.addr, second.addr}, TLS: e.tls()})
-	whole := func(v catalog.View) bool { return v.Complete && v.Age == 0 && len(v.Endpoints) == 2 }
-	shown := len(until(t, c, "both machines", whole).Endpoints)
-	second.refuse(false)
-	first.stop()
-	for {
-		v := until(t, c, "never less than it had", func(v catalog.View) bool { return len(v.Endpoints) < shown || len(v.Endpoints) == 3 })
-		if len(v.Endpoints) < shown {
-			t.Fatalf("it shows %d of %d endpoints", len(v.Endpoints), shown)
-		}
-		if len(v.Endpoints) == 3 {
-			break
-		}
-	}
-	until(t, c, "complete", func(v catalog.View) bool { return v.Complete && v.Age == 0 })
-	if diff := cmp.Diff([]string{"p1"}, second.begun()); diff != "" {
-		t.Errorf("where it went on: %s", diff)
-	}
+func TestItNeverShowsLessWhileTheNextRouterLists(t *testing.T) {
+	r := routertest.StartScripted(t)
+	c, _ := r.Catalog(catalog.Config{})
+	stream := r.Accept()
+	stream.Send(list(machine("1"), machine("2"))...)
+	until(t, c, "both machines", func(v catalog.View) bool { return v.Complete && len(v.Endpoints) == 2 })
+	stream.Close()
+	stream = r.Accept()
+	messages := list(machine("3"), machine("1"))
+	stream.Send(messages[:3]...)
+	until(t, c, "the old machines and the new one", func(v catalog.View) bool { return len(v.Endpoints) == 3 })
+	stream.Send(messages[3:]...)
+	until(t, c, "only those of the list", func(v catalog.View) bool { return v.Complete && v.Age == 0 && len(v.Endpoints) == 2 })
 }
 
 func TestAnInvalidNameCostsNoOtherApp(t *testing.T) {

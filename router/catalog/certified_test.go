@@ -41,7 +41,7 @@ func TestTheFleetIgnoresAHomeThatTheCertificateContradicts(t *testing.T) {
 
 	watch, err := routerv1.NewRouterServiceClient(dial(router)).Watch(t.Context())
 	must(t, err)
-	must(t, watch.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Home: "iad", Answers: true, Checks: true}}}))
+	must(t, watch.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Home: "iad", Check: &routerv1.CheckState{Checks: true}}}}))
 	must(t, watch.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: &routerv1.EdgeReport{Place: &routerv1.Place{Home: "iad"}}}}))
 	operator := f.RouterClient(router)
 	var reports []*routerv1.EdgeReport

@@ -3,9 +3,9 @@ package catalog_test
 import (
 	"context"
 	"crypto/x509"
-	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/homewatch"
@@ -161,7 +162,7 @@ func TestAHomedCatalogNeedsNothingOutsideItsRegion(t *testing.T) {
 	})
 }
 
-func TestTheCheckBeforeASaveWaitsForDirectChanges(t *testing.T) {
+func TestAnEdgesCheckWaitsForTheRowsOnTrial(t *testing.T) {
 	t.Parallel()
 	f := fleettest.New(t)
 	w1 := f.Node("iad", "w1", nil)
@@ -169,21 +170,84 @@ func TestTheCheckBeforeASaveWaitsForDirectChanges(t *testing.T) {
 	cfg.HomeNodes = []string{w1.GRPC}
 	var checkedUpTo atomic.Uint64
 	cfg.Alive = func(ctx context.Context) error {
-		cursor, limited := scope.Of(ctx)
-		if !limited {
-			cursor = math.MaxUint64
+		if slices.Contains(catalog.AppsOnTrial(ctx), "api") {
+			cursor, _ := scope.Of(ctx)
+			checkedUpTo.Store(cursor)
 		}
-		checkedUpTo.Store(cursor)
 		return nil
 	}
 	c, _ := runHomed(t, cfg)
 	runOnly(t, w1, "web", "1")
-	awaitSaved(t, cfg, catalog.LastGood, "192.0.2.1")
+	awaitMachines(t, c, "web/1")
 	_, _, before := c.ChangedApps(0)
-	runOnly(t, w1, "web", "2")
-	awaitSaved(t, cfg, catalog.LastGood, "192.0.2.2")
-	if got := catalog.Cursor(checkedUpTo.Load()); got <= before {
-		t.Errorf("the check waited for the changes up to %d, but the deploy came after %d", got, before)
+	runOnly(t, w1, "api", "2")
+	fleettest.Eventually(t, "a check waits for the deploy", func() bool { return catalog.Cursor(checkedUpTo.Load()) > before })
+}
+
+// checksOf counts the checks that have had an app on trial.
+func checksOf(app string, count *atomic.Int32) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if slices.Contains(catalog.AppsOnTrial(ctx), app) {
+			count.Add(1)
+		}
+		return nil
+	}
+}
+
+func TestARouterThatTheProxyDoesNotFollowHearsOfItsTrials(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	global, _ := f.Global("g1")
+	w1 := f.Node("iad", "w1", func(c *region.Config) { c.Globals = []string{global.GRPC} })
+	runOnly(t, w1, "web", "1")
+	followed, _ := f.Router("r1", global.GRPC)
+	other, _ := f.Router("r2", global.GRPC)
+	var checks atomic.Int32
+	cfg := homedConfig(t, f, followed)
+	cfg.AllApps = false // it loads apps on demand
+	cfg.Alive = checksOf("api", &checks)
+	runHomed(t, cfg)
+	operator := f.RouterClient(other)
+	fleettest.Eventually(t, "the other router knows the proxy", func() bool {
+		got, _ := operator.ListCanaries(t.Context(), &routerv1.ListCanariesRequest{})
+		return len(got.GetCanaries()) == 1
+	})
+	files := f.Files(identity.ID{Role: identity.Client, Name: "abroad"})
+	abroad, _ := runHomed(t, catalog.Config{Routers: []string{other}, Cert: files.Cert, Key: files.Key, CA: files.CA, AllApps: true})
+	awaitMachines(t, abroad, "web/1")
+	runOnly(t, w1, "api", "2")
+	awaitMachines(t, abroad, "api/2")
+	if n := checks.Load(); n < 2 {
+		t.Errorf("the row went abroad after %d checks", n)
+	}
+}
+
+func TestAMachineIsServedOnlyAfterItsSecondCheck(t *testing.T) {
+	t.Parallel()
+	for name, allApps := range map[string]bool{"all apps": true, "apps on demand": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := fleettest.New(t)
+			w1 := f.Node("iad", "w1", nil)
+			var checks atomic.Int32
+			cfg := homedConfig(t, f, fleettest.Nowhere(t))
+			cfg.HomeNodes = []string{w1.GRPC}
+			cfg.AllApps = allApps
+			cfg.Alive = checksOf("web", &checks)
+			runHomed(t, cfg)
+			conn, err := rpc.DialSocket(w1.Socket)
+			must(t, err)
+			defer conn.Close()
+			runOnly(t, w1, "web", "1")
+			ask := &regionv1.AskEdgesRequest{Question: &regionv1.EdgeQuestion{App: "web", Worker: "w1", Ids: []string{"1"}}}
+			fleettest.Eventually(t, "the proxy lets the wait end", func() bool {
+				got, _ := regionv1.NewRegionServiceClient(conn).AskEdges(t.Context(), ask)
+				return slices.ContainsFunc(got.GetAnswers(), func(a *regionv1.EdgeAnswer) bool { return a.GetDone() || a.GetUnconcerned() })
+			})
+			if n := checks.Load(); n != 2 {
+				t.Errorf("the wait has ended after %d checks", n)
+			}
+		})
 	}
 }
 

@@ -10,7 +10,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -129,11 +131,12 @@ func TestThePackageCommentShowsTheExample(t *testing.T) {
 	}
 }
 
-// The example never returns, so it gets a process of its own.
+// The example runs until a signal, so it gets a process of its own.
 func TestTheExampleIsAProxyAndACanary(t *testing.T) {
 	if dir := os.Getenv("TEST_EXAMPLE_DIR"); dir != "" {
 		os.Args = []string{"proxy", os.Getenv("TEST_EXAMPLE_LISTEN"), dir}
 		Example()
+		return
 	}
 	t.Parallel()
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello") }))
@@ -175,4 +178,8 @@ func TestTheExampleIsAProxyAndACanary(t *testing.T) {
 		got, _ := routerClient.ListCanaries(t.Context(), &routerv1.ListCanariesRequest{})
 		return len(got.GetCanaries()) == 1 && got.GetCanaries()[0].GetChecks() && got.GetCanaries()[0].GetState() == "ready"
 	})
+	must(t, example.Signal(syscall.SIGTERM))
+	if code := example.Wait(time.Minute); code != 0 {
+		t.Errorf("after SIGTERM, it exits with %d", code)
+	}
 }

@@ -1,8 +1,9 @@
 package catalog
 
 import (
-	"context"
+	"crypto/tls"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
 // driven is a catalog in a bubble, whose stream is a channel.
@@ -23,22 +23,29 @@ type driven struct {
 }
 
 func drivenCatalog(t *testing.T, machines int) driven {
-	d := driven{messages: make(chan *routerv1.WatchResponse), saves: make(chan struct{}, 1000), Client: &Client{
-		cfg: Config{Dir: "unused", Fleet: "test"}.withDefaults(), metrics: newMetrics(nil), table: newTable(), wanted: newWanted(), core: core.New(""), answered: true,
+	c, err := New(Config{Routers: []string{"unused:1"}, TLS: &tls.Config{}, Dir: t.TempDir(), Fleet: "test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := driven{Client: c, messages: make(chan *routerv1.WatchResponse), saves: make(chan struct{}, 1000)}
+	d.answered = true
+	d.files.lastGood = &statefile.Writer{Write: func([]byte) bool {
+		d.saves <- struct{}{}
+		return true
 	}}
-	d.file = &statefile.Writer{Write: func([]byte) bool { d.saves <- struct{}{}; return true }}
-	d.changed.Store(new(make(chan struct{})))
 	for i := range machines {
 		d.core.Step(machineMessage(i), time.Now())
 	}
 	d.core.Step(&routerv1.WatchResponse{App: "web", Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{}}}, time.Now())
 	d.install()
-	ctx, stop := context.WithCancel(context.Background())
-	t.Cleanup(stop)
+	d.setStale(time.Time{})
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { d.drive(t.Context()) })
 	watch := newPipe()
 	watch.requests = make(chan []*routerv1.WatchRequest, 1000)
 	watch.messages = d.messages
-	go func() { _ = d.drive(ctx, streams{watch: watch}) }()
+	d.do(t.Context(), func(driver *driver) { driver.connect("", watch, func(error) {}) })
 	return d
 }
 

@@ -2,18 +2,23 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/region"
@@ -168,5 +173,37 @@ func TestTheTablePrefersTaggedMachines(t *testing.T) {
 		if got := s.get(); got != "tagged" {
 			t.Fatalf("with a tagged machine: %q", got)
 		}
+	}
+}
+
+func TestSIGTERMStopsTheCatalogBeforeTheListener(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	request := func() error {
+		_, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Head("http://" + listener.Addr().String())
+		return err
+	}
+	router := routertest.Start(t)
+	atGoodbye := make(chan error, 1)
+	c, err := catalog.New(catalog.Config{
+		Routers: []string{router.Addr}, TLS: router.Client.Client(identity.HasRole("test", identity.Router)),
+		Guard: func([]*x509.Certificate, func()) func() { return func() { atGoodbye <- request() } },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- run(c, listener, http.NotFoundHandler()) }()
+	routertest.Eventually(t, nil, c.Err)
+	if err := syscall.Kill(os.Getpid(), syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(routertest.Receive(t, atGoodbye), routertest.Receive(t, ended)); err != nil {
+		t.Error(err)
+	}
+	if request() == nil {
+		t.Error("the listener is still open")
 	}
 }

@@ -42,7 +42,7 @@ func (a *Asker) Close() {
 	a.trials.askers = slices.DeleteFunc(a.trials.askers, func(other *Asker) bool { return other == a })
 }
 
-// tellAskers must be called when a topic has a new row that the proxy can answer for.
+// tellAskers must be called when the proxy may have a new answer about a topic.
 func (t *Trials) tellAskers(topic Topic) {
 	for _, a := range t.askers {
 		if a.open[topic] != nil {
@@ -95,7 +95,7 @@ func (a *Asker) ask(topic Topic, rows []*routerv1.RowVersion) {
 	}
 	delete(a.open, topic)
 	switch {
-	case topic.App == "", len(open) > 0 && !a.watch(topic.App):
+	case topic.App == "":
 		a.declined[topic] = true
 	case len(open) > 0:
 		a.open[topic] = open
@@ -118,6 +118,10 @@ func (a *Asker) Take() (out []*routerv1.WatchRequest) {
 		out = append(out, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_TrialAnswer{TrialAnswer: answer}})
 	}
 	for _, topic := range slices.SortedFunc(maps.Keys(a.due), compareTopics) {
+		if a.open[topic] != nil && !a.watch(topic.App) {
+			delete(a.open, topic)
+			a.declined[topic] = true
+		}
 		rows := a.takeAnswered(topic)
 		if len(rows) > 0 && a.trials.untested[topic] {
 			a.declined[topic] = true

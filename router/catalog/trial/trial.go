@@ -213,6 +213,7 @@ func (t *Trials) End(row Row) {
 
 // Forget must be called when the catalog drops a topic. The proxy remembers the rows that have killed it.
 func (t *Trials) Forget(topic Topic) {
+	t.tellAskers(topic)
 	delete(t.untested, topic)
 	for _, e := range t.entries[topic] { // in any order
 		if e.deaths == 0 {
