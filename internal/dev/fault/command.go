@@ -190,8 +190,7 @@ func nameOf(n devfleet.Node) string {
 // spared describes what the command should not affect.
 func (c Command) spared(p devfleet.Plan, nodes []devfleet.Node) string {
 	if c.Kind == PoisonEdge {
-		return "should stay unaffected: all nodes; with canaries, all but two edges per router, " +
-			"and updates of all other apps"
+		return "should stay unaffected: all nodes; with canaries, the edges of other regions"
 	}
 	regions, tiers := scope(nodes)
 	var others []string

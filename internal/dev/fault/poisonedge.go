@@ -21,28 +21,23 @@ type Edges interface {
 	Restart(ctx context.Context, name string) error
 }
 
-// Routers show which apps wait for their canaries.
+// Routers show which rows they keep in their regions.
 type Routers interface {
 	Holds(ctx context.Context) ([]Hold, error) // of all routers that run
 }
 
-// Hold is a row for which proxies have not answered, so that a router keeps its app waiting.
+// Hold is a row that no proxy has survived, so that a router keeps it in its region.
 type Hold struct {
 	Router devfleet.Node
 	devfleet.Listing
 	Tried   []string // the proxies that got the row
 	Proxies []string // all proxies of the router
-	Untried int      // proxies of the router whose home is the row's region, and that did not get the row
 }
-
-// awaitsSecondTry reports whether the router is about to send the row to a second proxy. It spares the
-// last proxy of a home, and all foreign ones.
-func (h Hold) awaitsSecondTry() bool { return len(h.Tried) < 2 && h.Untried > 1 }
 
 var errNoEdges = errors.New("poison-edge: this fleet has no edges")
 
 // poisonEdge publishes a machine at which every edge fails. It waits until each edge is lost, or
-// is behind a router that has lost its canaries and keeps the app waiting.
+// is behind a router that keeps the row in its region.
 func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 	app := poison.HangApp
 	if in.Crash {
@@ -69,7 +64,7 @@ func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 		lost := edges.Lost()
 		works := func(name string) bool { return !slices.Contains(lost, name) }
 		holds = slices.DeleteFunc(holds, func(h Hold) bool {
-			return h.App != app || h.awaitsSecondTry() || slices.ContainsFunc(h.Tried, works)
+			return h.App != app || slices.ContainsFunc(h.Tried, works)
 		})
 		for _, name := range edges.Names() {
 			spared := func(h Hold) bool { return slices.Contains(h.Proxies, name) }
@@ -85,7 +80,7 @@ func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 	lost := edges.Lost()
 	in.say(fmt.Sprintf("edges lost: %d of %d (%s)", len(lost), len(edges.Names()), some(lost)))
 	for _, h := range holds {
-		in.say(fmt.Sprintf("%v is holding back changes of app %s in %s; all other apps continue", h.Router, h.App, h.Region))
+		in.say(fmt.Sprintf("%v keeps the row of app %s in %s", h.Router, h.App, h.Region))
 	}
 	return nil
 }
@@ -150,13 +145,13 @@ func (f *Faults) restartEdges(ctx context.Context, say func(string)) error {
 			return fmt.Errorf("these edges keep hanging or crashing: %s", some(lost))
 		}
 		if len(holds) > 0 {
-			return fmt.Errorf("%v is still holding back changes of app %s", holds[0].Router, holds[0].App)
+			return fmt.Errorf("%v still holds a row of app %s", holds[0].Router, holds[0].App)
 		}
 		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("restart the lost edges: %w", err)
 	}
-	say(fmt.Sprintf("withdrew the bad rows and restarted %d edges; no app is held any more", len(restarted)))
+	say(fmt.Sprintf("withdrew the bad rows and restarted %d edges; no row is held any more", len(restarted)))
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
-// twoLost are three edges, of which two are lost at a router that keeps the app waiting
+// twoLost are three edges, of which two are lost at a router that holds the row
 // until they are back.
 type twoLost struct {
 	lost     []string
@@ -53,7 +53,7 @@ func TestHealRestartsEdgesUntilTheyStayAndTheirFailedRequestsTouchNoRegion(t *te
 		if err := w.Do(t.Context(), Command{Kind: PoisonEdge, Target: Target{Region: "iad"}}, func(s string) { said = append(said, s) }); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff([]string{"edges lost: 2 of 3 (a, b)", "router/r is holding back changes of app poison-hang in iad; all other apps continue"}, said[2:]); diff != "" {
+		if diff := cmp.Diff([]string{"edges lost: 2 of 3 (a, b)", "router/r keeps the row of app poison-hang in iad"}, said[2:]); diff != "" {
 			t.Errorf("said (-want +got):\n%s", diff)
 		}
 		if later := time.Now().Add(time.Minute); w.Heard("iad", later) != later {
@@ -70,35 +70,16 @@ func TestHealRestartsEdgesUntilTheyStayAndTheirFailedRequestsTouchNoRegion(t *te
 	})
 }
 
-// oneLost is twoLost with a router that has tried only the first edge.
-type oneLost struct {
-	twoLost
-	untried int
-}
-
-func (e *oneLost) Holds(ctx context.Context) ([]Hold, error) {
-	holds, err := e.twoLost.Holds(ctx)
-	for i := range holds {
-		holds[i].Tried = e.Lost()
-		holds[i].Proxies = e.Names()
-		holds[i].Untried = e.untried
-	}
-	return holds, err
-}
-
-func TestPoisonEdgeAwaitsASecondEdgeOnlyIfTheHomeCanSpareOne(t *testing.T) {
-	for untried, ends := range []bool{true, true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			w := start(t, spec())
-			edges := &oneLost{twoLost{lost: []string{"a"}}, untried}
-			w.cfg.Edges = edges
-			w.cfg.Routers = edges
-			err := w.Do(t.Context(), Command{Kind: PoisonEdge, Target: Target{Region: "iad"}}, func(string) {})
-			if (err == nil) != ends {
-				t.Errorf("with %d untried edges at home: %v", untried, err)
-			}
-		})
-	}
+func TestPoisonEdgeAwaitsEveryEdgeThatGotTheRow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, spec())
+		edges := &twoLost{lost: []string{"a"}}
+		w.cfg.Edges = edges
+		w.cfg.Routers = edges
+		if err := w.Do(t.Context(), Command{Kind: PoisonEdge, Target: Target{Region: "iad"}}, func(string) {}); err == nil {
+			t.Error("it has ended while edge b has the row, and works")
+		}
+	})
 }
 
 func TestPoisonEdgeFailsIfItCannotReachTheEdges(t *testing.T) {

@@ -28,17 +28,8 @@ func (f *Fleet) Holds(ctx context.Context) ([]fault.Hold, error) {
 		}
 		for _, h := range list.GetHolds() {
 			at := devfleet.Listing{Region: fleet.Region(h.GetRegion()), App: fleet.App(h.GetApp())}
-			out = append(out, fault.Hold{Router: n, Listing: at, Tried: h.GetProxies(), Proxies: proxies, Untried: untriedAtHome(list, h)})
+			out = append(out, fault.Hold{Router: n, Listing: at, Tried: h.GetProxies(), Proxies: proxies})
 		}
 	}
 	return out, nil
-}
-
-func untriedAtHome(list *routerv1.ListCanariesResponse, h *routerv1.Hold) (n int) {
-	for _, c := range list.GetCanaries() {
-		if c.GetHome() == h.GetRegion() && !slices.Contains(h.GetProxies(), c.GetName()) {
-			n++
-		}
-	}
-	return n
 }

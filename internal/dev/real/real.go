@@ -54,7 +54,7 @@ type Config struct {
 	Enforce   bool           // brakes hold mass withdrawals; otherwise they only observe
 	BrakeAge  time.Duration  // apps that leave a region sooner never trip a brake; child processes have their own
 	Bare      bool           // child processes run as in production, without simulated links or an injected bug
-	NoCanary  bool           // routers send each change to all proxies at once
+	NoCanary  bool           // routers send each new row to all regions at once
 	Schema    string         // directory of schema files of every region node; empty for none
 	Copies    string         // directory for checkpoints of each region's gateways; empty makes none
 	CopyChild []string       // arguments of Binary that run the child process of a checkpoint

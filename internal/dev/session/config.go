@@ -22,7 +22,7 @@ type Config struct {
 	Guest       bool   // add a worker without a daemon
 	Routes      bool   // run fault.DeployApp from the start, and let the edges serve its route
 	Enforce     bool   // the brakes hold mass withdrawals; otherwise they only observe
-	NoCanary    bool   // routers send each change to all edges at once
+	NoCanary    bool   // routers send each new row to all regions at once
 	Schema      string // absolute path of the schema files of every region node; empty for none
 	Checkpoints string // absolute path of a directory for checkpoints; empty makes none
 

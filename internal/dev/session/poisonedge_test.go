@@ -34,8 +34,15 @@ func TestARowThatPoisonsEdgesCostsAllWithoutCanaries(t *testing.T) {
 		poisonCase{how: "crash", noCanary: true, processes: true, lost: edgesOfCase})
 }
 
-// poisonEdges plays each case in a fleet. Ten seconds after two edges have crashed, the router may
-// try a third. On a busy machine that can come before the heal.
+func TestARowThatPoisonsEdgesStaysInItsRegion(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs two fleets")
+	}
+	t.Parallel()
+	poisonEdges(t, poisonCase{how: "hang", lost: edgesOfCase / 2}, poisonCase{how: "crash", lost: edgesOfCase / 2})
+}
+
+// poisonEdges plays each case in a fleet.
 func poisonEdges(t *testing.T, cases ...poisonCase) {
 	for _, c := range cases {
 		t.Run(fmt.Sprintf("%s/lost=%d", c.how, c.lost), func(t *testing.T) {
@@ -56,12 +63,11 @@ func poisonEdges(t *testing.T, cases ...poisonCase) {
 			await(t, done, func() bool { return s.tally.Report().Requests > s.tally.Report().Errors })
 
 			out := mustCtl(t, s, "poison-edge", "region", "iad", c.how)
-			allowed := func(lost int) bool { return lost == c.lost || lost == 3 && c.how == "crash" && !c.noCanary }
-			if lost := len(s.edges.Lost()); !allowed(lost) || !strings.Contains(out, "edges lost: ") {
+			if lost := len(s.edges.Lost()); lost != c.lost || !strings.Contains(out, "edges lost: ") {
 				t.Errorf("%d edges are lost, want %d: %s", lost, c.lost, out)
 			}
-			if strings.Contains(out, "router/router-1 is holding back changes of app poison-"+c.how+" in iad") == c.noCanary {
-				t.Errorf("want an app that waits only with canaries: %s", out)
+			if strings.Contains(out, "router/router-1 keeps the row of app poison-"+c.how+" in iad") == c.noCanary {
+				t.Errorf("want a held row only with canaries: %s", out)
 			}
 			if c.how == "crash" { // a request to an edge that hangs fails only after seconds
 				await(t, done, func() bool { return s.tally.Report().LostEdge > 0 })
@@ -73,7 +79,7 @@ func poisonEdges(t *testing.T, cases ...poisonCase) {
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
-			if v := readReport(t, s.Report).Faults[0]; !allowed(v.Edges) || !slices.Equal(v.Scope, []string{"iad", "edges"}) {
+			if v := readReport(t, s.Report).Faults[0]; v.Edges != c.lost || !slices.Equal(v.Scope, []string{"iad", "edges"}) {
 				t.Errorf("%+v", v)
 			}
 		})

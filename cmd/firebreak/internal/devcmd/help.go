@@ -39,12 +39,13 @@ Faults:
 
   The built-in edges have a deliberate bug. 'dev ctl poison-edge region iad'
   publishes a machine that hangs every edge that receives it; add "crash" to
-  crash them instead. A router tries each change on one edge (the canary) first,
-  so each router loses only two edges. If those crashed, the router tries one
-  more edge after 10 seconds, and doubles that pause each time. With --no-canary
-  all edges are lost. 'dev ctl heal' withdraws the machine and restarts the lost
-  edges with an empty catalog. The proxy of --edge does not have the bug. If it
-  is the canary, it survives, and the router sends the machine to all edges.
+  crash them instead. A new row leaves its region only after an edge there has
+  survived it, so only the edges of iad are lost. With --no-canary all are.
+  'dev ctl heal' withdraws the machine and restarts the lost edges with an empty
+  catalog. Nothing restarts them before that. So if they have crashed, a router
+  tries the row on one foreign edge after 30 seconds, and then on one more. The
+  proxy of --edge does not have the bug. If it survives the row, the router
+  sends the machine to all edges.
 
 Latency:
   --latency wan puts the regions 10 to 80 ms apart, one way. --latency FILE

@@ -79,7 +79,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.StringVar(&f.proxy, "edge", "", "run 'firebreak edge' with this proxy, which must be installed: "+realproxy.Names())
 	set.StringVar(&f.edges, "edges", "",
 		"`number` of built-in edges, spread over the regions (default: one in each of the first 3 regions)")
-	set.BoolVar(&f.noCanary, "no-canary", false, "send each change to all edges at once, without trying it on one edge (the canary) first")
+	set.BoolVar(&f.noCanary, "no-canary", false, "send each new row to all regions at once, before an edge of its own region has survived it")
 	set.BoolVar(&f.flat, "flat", false, "put all workers into one region, to compare with a flat cluster")
 	set.StringVar(&f.report, "report", "", "write a JSON report to this file after the self-check")
 }

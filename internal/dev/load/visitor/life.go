@@ -14,18 +14,19 @@ import (
 // life is one run of a Program, from a start to the next. Safe for concurrent use.
 type life struct {
 	// Set by newLife, then constant.
-	client *catalog.Client
-	sees   Catalog // the same catalog, except in tests
-	relays []*link.Relay
-	kill   func()        // cuts the connections to routers, and then closes killed
-	killed chan struct{} // the process is gone
+	client   *catalog.Client
+	sees     Catalog // the same catalog, except in tests
+	relays   []*link.Relay
+	kill     func()        // cuts the connections to routers, and then closes killed
+	killed   chan struct{} // the process is gone
+	replaced chan struct{} // the next life begins
 
 	hit atomic.Bool // the bug has struck
 }
 
 // newLife opens the sockets of a life. Run or kill closes them.
 func newLife(ctx context.Context, cfg ProgramConfig) (_ *life, err error) {
-	l := &life{killed: make(chan struct{})}
+	l := &life{killed: make(chan struct{}), replaced: make(chan struct{})}
 	l.kill = sync.OnceFunc(func() {
 		for _, r := range l.relays {
 			r.Close()
@@ -54,7 +55,8 @@ func newLife(ctx context.Context, cfg ProgramConfig) (_ *life, err error) {
 	return l, nil
 }
 
-// run runs the catalog until the life is killed, or until ctx ends.
+// run runs the catalog until the life is replaced, or until ctx ends. A crash does not stop it: it would
+// say goodbye on its streams to other routers, which have no relays. Its check fails instead.
 func (l *life) run(ctx context.Context) error {
 	var g sync.WaitGroup
 	defer g.Wait()
@@ -71,7 +73,7 @@ func (l *life) run(ctx context.Context) error {
 			l.lost()
 			select {
 			case <-changed:
-			case <-l.killed:
+			case <-l.replaced:
 				return
 			}
 		}

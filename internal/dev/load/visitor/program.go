@@ -16,7 +16,7 @@ import (
 // ProgramConfig of a Program.
 type ProgramConfig struct {
 	Proxy   Config                // without Catalog and Routes
-	Catalog catalog.Config        // without Alive; Client is the name in its certificate
+	Catalog catalog.Config        // without Alive and OnHang; Client is the name in its certificate
 	Sees    func(Catalog) Catalog // changes what the proxy sees of its catalog, for tests; nil for no change
 }
 
@@ -44,6 +44,7 @@ const aliveHost = "alive.edge.invalid"
 func OpenProgram(ctx context.Context, cfg ProgramConfig) (*Program, error) {
 	p := &Program{self: &http.Transport{}, next: make(chan *life)}
 	cfg.Proxy.Catalog, cfg.Catalog.Alive = p, p.alive
+	cfg.Catalog.OnHang = func() {} // it shares its process, and hangs until Restart
 	cfg.Proxy.Routes = p.Routes
 	p.cfg = cfg
 	l, err := newLife(ctx, cfg)
@@ -128,6 +129,7 @@ func (p *Program) Restart(ctx context.Context) error {
 	}
 	old := p.life.Load()
 	old.kill()
+	close(old.replaced)
 	apps := old.client.Apps()
 	for _, app := range apps {
 		l.sees.Watch(app)
@@ -136,7 +138,6 @@ func (p *Program) Restart(ctx context.Context) error {
 	select {
 	case p.next <- l:
 	case <-ctx.Done():
-		p.life.Store(old)
 		l.kill()
 		return fmt.Errorf("restart %s: %w", p.Name(), ctx.Err())
 	}
