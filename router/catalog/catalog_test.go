@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -54,6 +57,7 @@ type router struct {
 	addr string
 	stop func()
 	read atomic.Int64 // bytes that clients have sent
+	deaf atomic.Bool  // it refuses every watch
 
 	mu    sync.Mutex
 	says  []*routerv1.WatchResponse // messages for each watch, sent when it asks for an app
@@ -92,6 +96,9 @@ func (r *router) say(msgs ...*routerv1.WatchResponse) {
 }
 
 func (r *router) Watch(stream routerv1.RouterService_WatchServer) error {
+	if r.deaf.Load() {
+		return status.Error(codes.Unavailable, "not yet")
+	}
 	for {
 		req, err := stream.Recv()
 		if err != nil {

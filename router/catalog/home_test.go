@@ -112,9 +112,7 @@ func TestAHomedCatalogPassesARouterThatCannotReachItsHome(t *testing.T) {
 	awaitSaved(t, cfg, homewatch.File, `"from_router":["`)
 	runOnly(t, w1, "web", "2")
 	awaitMachines(t, c, "web/2")
-	if view, _ := c.Lookup("web"); view.Complete {
-		t.Errorf("%+v", view)
-	}
+	until(t, c, "the ready node accounts for the only region", func(v catalog.View) bool { return v.Complete && v.Age == 0 })
 }
 
 func TestAHomedCatalogNeedsNothingOutsideItsRegion(t *testing.T) {

@@ -35,7 +35,7 @@ func TestAHugeSilentRegionGetsAtMost200ConnectionsASecond(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			e := newEdge(t)
 			r := e.router("r1") // only a witness
-			r.refuse(true)
+			r.deaf.Store(true)
 			cfg := catalog.Config{Routers: []string{r.addr}, TLS: e.tls(), Dir: t.TempDir(), AllApps: true, ProbeMachines: c.probes}
 			saveSilentRegion(t, cfg.Dir, c.perHost, portOfAllHosts(t, c.answer))
 			var mu sync.Mutex
