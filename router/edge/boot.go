@@ -7,17 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/system/boot"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
-const (
-	// freshWithin ends the wait for fresh state, which a lost region can prolong for ever. No proxy is
-	// held back for that long.
-	freshWithin = 10 * time.Second
-	freshEvery  = 100 * time.Millisecond
-)
+const freshEvery = 100 * time.Millisecond
 
 // bootFile has a boot id. A partial one equals no boot's id, so its write need not be atomic.
 const bootFile = "rendered-boot"
@@ -54,8 +50,9 @@ func (e *Edge) markBoot(ctx context.Context) error {
 }
 
 // awaitFresh returns once isFresh has held twice in a row, because a node's lists follow its first answer.
+// A lost region could prolong that for ever, so it waits for patience.Start at most.
 func (e *Edge) awaitFresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, freshWithin)
+	ctx, cancel := context.WithTimeout(ctx, patience.Start)
 	defer cancel()
 	for {
 		wasFresh := e.isFresh()

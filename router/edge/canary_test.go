@@ -2,30 +2,31 @@ package edge_test
 
 import (
 	"context"
-	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/pooltest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 func TestAnEdgeWithoutATemplateChecksOnlyWhileItHasAnXDSClient(t *testing.T) {
-	r := routertest.StartScripted(t)
+	r := routertest.Start(t)
 	cfg := config(t, r)
 	cfg.XDS = "127.0.0.1:0"
 	e, _ := run(t, cfg)
-	stream := r.Accept()
 	wantUnchecked := func(want bool) {
 		t.Helper()
-		if got := stream.Next().GetAnswer(); got == nil || got.GetUnchecked() != want {
-			t.Fatalf("got %v, want unchecked %v", got, want)
-		}
+		routertest.Eventually(t, true, func() bool { return r.State() != nil && r.State().GetChecks() != want })
 	}
 	wantUnchecked(true)
 	conn, err := grpc.NewClient(e.Addresses().XDS, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -44,25 +45,82 @@ func TestAnEdgeWithoutATemplateChecksOnlyWhileItHasAnXDSClient(t *testing.T) {
 }
 
 func TestWithAHomeACheckWaitsOnlyForChangesOnTrial(t *testing.T) {
-	r := routertest.StartScripted(t)
-	checks := make(chan context.Context, 1)
-	c, _ := r.Catalog(catalog.Config{Home: "iad", Failover: []string{"fra"}, Alive: func(ctx context.Context) error {
-		checks <- ctx
+	t.Parallel()
+	r := routertest.Start(t)
+	r.Set("api", routertest.Healthy("iad", "a", "10.0.0.1"))
+	checks := make(chan context.Context)
+	c, _ := r.Catalog(catalog.Config{Home: "iad", AllApps: true, Alive: func(ctx context.Context) error {
+		select {
+		case checks <- ctx:
+		case <-ctx.Done():
+		}
 		return nil
 	}})
-	c.Watch("web")
-	stream := r.Accept()
-	if h := stream.Hello; h.GetHome() != "iad" || len(h.GetFailover().GetRegions()) != 1 {
-		t.Errorf("hello: %v", h)
-	}
-	for i, step := range []struct{ onTrial, waits bool }{{false, true}, {false, false}, {true, true}} { // the first check waits for all
-		before := progress.Due(t.Context(), c)
-		m := routertest.Healthy("fra", fmt.Sprint("m", i), "10.0.0.1")
-		change := &routerv1.WatchResponse{App: "web", Region: "fra", OnTrial: step.onTrial, Event: &routerv1.WatchResponse_Machine{Machine: m.Machine}}
-		stream.Send(change, routertest.BatchEnd(uint64(i+1)))
-		if waits := progress.Due(routertest.Receive(t, checks), c) > before; waits != step.waits {
-			t.Errorf("check %d: waits is %v", i+1, waits)
+	nextOf := func(app string) context.Context {
+		for {
+			if ctx := routertest.Receive(t, checks); slices.Contains(catalog.AppsOnTrial(ctx), app) {
+				return ctx
+			}
 		}
-		stream.Next()
+	}
+	nextOf("api")
+	r.Sync()
+	before := progress.Due(t.Context(), c)
+	r.Set("web", routertest.Healthy("iad", "b", "10.0.0.2"))
+	if due := progress.Due(nextOf("web"), c); due <= before {
+		t.Errorf("a check of a new row waits for %d, and the row came after %d", due, before)
+	}
+	r.Set("far", routertest.Healthy("ams", "c", "10.1.0.1"))
+	r.Sync()
+	if due, all := progress.Due(nextOf("web"), c), progress.Due(t.Context(), c); due >= all {
+		t.Errorf("the check waits for %d of %d changes", due, all)
+	}
+}
+
+func TestARefusedForeignRowKeepsNoRowOfTheHomeOnTrial(t *testing.T) {
+	t.Parallel()
+	r := routertest.Start(t)
+	apps := []string{"all", "here", "web"}
+	for _, app := range apps {
+		r.Set(app, routertest.Healthy("iad", "a", "10.0.0.1"))
+	}
+	var onTrial atomic.Value
+	r.Catalog(catalog.Config{Home: "iad", AllApps: true, Alive: func(ctx context.Context) error {
+		onTrial.Store(strings.Join(catalog.AppsOnTrial(ctx), " "))
+		scope.Report(ctx, scope.Result{Refused: []scope.Topic{{App: "all"}, {Region: "iad", App: "here"}, {Region: "ams", App: "web"}}})
+		return nil
+	}})
+	if answer := r.Try("web", "iad")(); len(answer.GetSurvived()) != 1 {
+		t.Errorf("got %v", answer)
+	}
+	for _, app := range apps[:2] {
+		onTrial.Store("")
+		routertest.Eventually(t, true, func() bool { return strings.Contains(onTrial.Load().(string), app) })
+	}
+}
+
+func TestTheRowsOnTrialDoNotSufferFromAnOrderlyStop(t *testing.T) {
+	t.Parallel()
+	r := routertest.Start(t)
+	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
+	cfg := config(t, r)
+	cfg.Home = "iad"
+	cfg.Apps = []string{"web"}
+	cfg.XDS = "127.0.0.1:0"
+	e, _ := run(t, cfg)
+	routertest.Eventually(t, nil, e.Ready)
+	p := pooltest.Connect(t, e.Addresses().XDS, &poolv1.WatchPoolsRequest{Canary: true})
+	for check := p.NextCheck(); len(check.GetPools()) == 0; check = p.NextCheck() {
+		p.Answer(check, "")
+	}
+	routertest.Eventually(t, true, func() bool { return r.State().GetChecks() })
+	if err := p.Stream.CloseSend(); err != nil {
+		t.Fatal(err)
+	}
+	routertest.Eventually(t, false, func() bool { return r.State().GetChecks() })
+	p.Reconnect(e.Addresses().XDS, &poolv1.WatchPoolsRequest{Canary: true})
+	check := p.NextCheck()
+	if failure := r.Ask()(); len(check.GetPools()) != 1 || failure != "" || len(r.State().GetWithheld()) > 0 {
+		t.Errorf("the next proxy gets the check %v, and the router the state %v", check, r.State())
 	}
 }

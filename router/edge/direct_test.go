@@ -66,7 +66,7 @@ func TestANewEdgeServesItsHomeWithoutARouter(t *testing.T) {
 	if took := time.Since(begun); took < 10*time.Second { // a stall only lengthens it
 		t.Errorf("the older file was replaced after %v", took)
 	}
-	for path, want := range map[string]string{"/readyz": "ready\nThe edge follows its home region iad directly", "/metrics": "firebreak_catalog_direct 1"} {
+	for path, want := range map[string]string{"/readyz": "ready\nNo router answers, so only the machines of the home region iad are current", "/metrics": "firebreak_catalog_direct 1"} {
 		awaitAdmin(t, e, path, want)
 	}
 }

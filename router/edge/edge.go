@@ -10,10 +10,10 @@
 //	template, nameserver, xds, poolstream
 //
 // The edge reports its facts to the router that it follows, for `firebreak status`. As a
-// canary, it answers the router once its proxy has taken a change.
+// canary, it passes its catalog's check once its proxy has taken a change.
 //
 // An edge can be a canary if it has an xDS client, a client of WatchPools that answers checks, or a template
-// with a check or a reload. An edge that also fails without the change is not a canary until it works again.
+// with a check or a reload. It tests only the apps that one of these has loaded.
 //
 // With "*", an edge follows at most 250,000 apps. While a region has more than 50,000, no further app of
 // that region is added, and the router raises an alarm. Beyond either limit the list is incomplete, so a
@@ -59,6 +59,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
@@ -134,7 +135,7 @@ type Edge struct {
 	templates  *template.Renderer
 	https      *certwatch.Watcher
 	pools      *poolstream.Server
-	checkers   *progress.Checkers // nil if a template reaches the proxy, or nothing does
+	checkers   *progress.Checkers
 	dns        *nameserver.Server // nil for none, as are the next five
 	resolver   *nameserver.Server
 	xds        *xds.Server
@@ -197,7 +198,14 @@ func (e *Edge) openCatalog() (err error) {
 	if err != nil {
 		return err
 	}
-	cfg.Apps.Watch(e.catalog)
+	for _, app := range cfg.Apps { // with Watch, the catalog would try no other app, although a client may ask for any
+		if app == catalog.AllApps {
+			continue
+		}
+		if _, err := e.catalog.Hold(app); err != nil {
+			cfg.Logger.Error("cannot watch an app, so its machines stay unknown", "app", app, "err", err)
+		}
+	}
 	if cfg.Apps.All() || cfg.servesRoutes() { // such a catalog decides itself which apps of its file stay
 		return nil
 	}
@@ -339,14 +347,11 @@ func (e *Edge) Run(ctx context.Context) error {
 	return nil
 }
 
-// catchUpWithin is how long the proxy waits at the start for newer answers than those of the
-// last-good file. Its questions wait in the sockets meanwhile.
-const catchUpWithin = time.Second
-
-// catchUp returns once the apps of the last-good file are current, or after catchUpWithin. The
-// file may be old, and its addresses may belong to other machines by now.
+// catchUp returns once the apps of the last-good file are current, or after patience.FirstAnswer. The
+// file may be old, and its addresses may belong to other machines by now. The proxy's questions wait in
+// the sockets meanwhile.
 func (e *Edge) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, catchUpWithin)
+	ctx, cancel := context.WithTimeout(ctx, patience.FirstAnswer)
 	defer cancel()
 	for _, app := range e.catalog.Apps() {
 		for ctx.Err() == nil {

@@ -139,7 +139,7 @@ func TestAFailedStartLeavesNoListener(t *testing.T) {
 	run(t, cfg)
 }
 
-func TestTheEdgeAnswersItsRouterWithTheResultOfTheReload(t *testing.T) {
+func TestTheRouterHearsOfAFailedReload(t *testing.T) {
 	r := routertest.Start(t)
 	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
 	cfg := config(t, r)
@@ -150,16 +150,14 @@ func TestTheEdgeAnswersItsRouterWithTheResultOfTheReload(t *testing.T) {
 	cfg.Templates = []template.Spec{{From: from, To: to, Reload: "mkdir " + to + ".once"}} // only the first reload works
 	e, _ := run(t, cfg)
 	routertest.Eventually(t, nil, e.Ready)
-	if hello := r.Hello(); !hello.GetAnswers() || hello.GetAnswerWithinMs() != 5000 {
+	if hello := r.Hello(); !hello.GetCheck().GetChecks() || hello.GetCheck().GetWithinMs() != 5000 {
 		t.Errorf("hello: %v", hello)
 	}
 	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.66"))
-	if failure := r.Ask()(); !strings.HasPrefix(failure, "to: reload") {
-		t.Errorf("failure %q", failure)
-	}
+	routertest.Eventually(t, true, func() bool { return strings.HasPrefix(r.State().GetFailure(), "to: reload") })
 }
 
-func TestTheEdgeAnswersItsRouterWithTheRefusalOfAnXDSClient(t *testing.T) {
+func TestTheRouterHearsOfTheRefusalOfAnXDSClient(t *testing.T) {
 	r := routertest.Start(t)
 	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
 	cfg := config(t, r)
@@ -181,7 +179,7 @@ func TestTheEdgeAnswersItsRouterWithTheRefusalOfAnXDSClient(t *testing.T) {
 	if err := errors.Join(sendErr, err, stream.Send(req)); err != nil {
 		t.Fatal(err)
 	}
-	routertest.Eventually(t, true, func() bool { return strings.HasSuffix(r.Ask()(), "no thanks") })
+	routertest.Eventually(t, true, func() bool { return strings.HasSuffix(r.State().GetFailure(), "no thanks") })
 }
 
 func TestTheReportHasFactsAndSaysWhetherTheEdgeIsPermanent(t *testing.T) {

@@ -23,9 +23,11 @@ func (c Config) servesStreams() bool { return c.XDS != "" || c.Pools.Socket != "
 func (c Config) servesRoutes() bool { return c.Proxy.Kind != "" || c.Pools.Routes }
 
 func (e *Edge) openPools() (_ io.Closer, err error) {
-	if e.cfg.servesStreams() && !template.ReachesProxy(e.cfg.Templates) {
-		e.checkers = progress.NewCheckers(e.catalog)
+	var byTemplates int
+	if template.ReachesProxy(e.cfg.Templates) {
+		byTemplates = 1
 	}
+	e.checkers = progress.NewCheckers(e.catalog, byTemplates)
 	e.pools = poolstream.New(poolstream.Config{
 		Catalog: e.catalog, Routes: e.routes, Checkers: e.checkers, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
 	})

@@ -2,15 +2,12 @@ package edge_test
 
 import (
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/pooltest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/edge"
 )
 
@@ -36,35 +33,4 @@ func TestAnEdgeServesItsSavedPoolsAndRoutesWithoutARouter(t *testing.T) {
 	r.Stop()
 	run(t, cfg)
 	await("unix:" + cfg.Pools.Socket)
-}
-
-func TestAProxyThatCrashesOnAChangeFailsTheCheck(t *testing.T) {
-	t.Parallel()
-	r := routertest.StartScripted(t)
-	cfg := config(t, r)
-	cfg.Apps = []string{"web"}
-	cfg.Pools.Socket = filepath.Join(shortdir.New(t), "pools.sock")
-	run(t, cfg)
-	stream := r.Accept()
-	if answer := stream.Next().GetAnswer(); !answer.GetUnchecked() {
-		t.Fatalf("without a proxy: %v", answer)
-	}
-	p := pooltest.Connect(t, "unix:"+cfg.Pools.Socket, &poolv1.WatchPoolsRequest{Client: "p1", Canary: true, AddPools: []string{"web"}})
-	if answer := stream.Next().GetAnswer(); answer.GetUnchecked() {
-		t.Fatalf("with a canary: %v", answer)
-	}
-	m := routertest.Healthy("iad", "a", "10.0.0.1").Machine
-	stream.Send(
-		&routerv1.WatchResponse{App: "web", Region: "iad", OnTrial: true, Event: &routerv1.WatchResponse_Machine{Machine: m}},
-		&routerv1.WatchResponse{App: "web", Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{Complete: true}}},
-		routertest.BatchEnd(1),
-	)
-	check := p.NextCheck()
-	if !slices.Equal(check.GetPools(), []string{"web"}) || p.Pools["web"].String() != "10.0.0.1:80" {
-		t.Fatalf("check %v of %v", check, p.Pools)
-	}
-	p.Disconnect()
-	if answer := stream.Next().GetAnswer(); answer.GetUnchecked() || !strings.Contains(answer.GetFailure(), "may have crashed") {
-		t.Errorf("after the crash: %v", answer)
-	}
 }

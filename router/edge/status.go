@@ -3,16 +3,18 @@ package edge
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
-	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
+	"github.com/firebreak-dev/firebreak/router/edge/progress"
 	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
@@ -57,26 +59,52 @@ func (e *Edge) check(ctx context.Context) error {
 // checkApps is alive, and also makes the clients of WatchPools test themselves. An app is tested if any
 // output that checks has loaded it.
 func (e *Edge) checkApps(ctx context.Context, onTrial []string) (result scope.Result, err error) {
+	awaited := e.stillToLoad(onTrial)
+	all := progress.Due(context.Background(), e.catalog)
 	var inPools map[string]bool
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return e.alive(ctx) })
+	g, sideBySide := errgroup.WithContext(ctx)
+	g.Go(func() error { return e.alive(sideBySide) })
 	g.Go(func() (err error) {
-		inPools, err = e.pools.Alive(ctx, onTrial)
+		inPools, err = e.pools.Alive(sideBySide, onTrial)
 		return err
 	})
-	if err := g.Wait(); err != nil {
+	err = g.Wait()
+	lacks := func(app string) bool {
+		inXDS := e.xds != nil && e.xds.Tested(app)
+		return !inXDS && !inPools[app] && !e.templates.Tested(app)
+	}
+	if err == nil && slices.ContainsFunc(onTrial, lacks) {
+		err = e.alive(scope.UpTo(ctx, uint64(all))) // a change after the rows may have completed their app
+	}
+	if crash := e.pools.TakeCrash(); crash != nil {
+		return scope.Result{Died: true}, crash
+	}
+	if err != nil {
 		return result, err
 	}
 	for _, app := range onTrial {
-		inXDS := e.xds != nil && e.xds.Tested(app)
+		result.Refused = append(result.Refused, e.templates.Refused(app)...)
 		switch {
-		case e.templates.Refuses(app):
-			result.Refused = append(result.Refused, app)
-		case !inXDS && !inPools[app] && !e.templates.Tested(app):
+		case !lacks(app):
+		case awaited[app]:
+			result.Refused = append(result.Refused, scope.Topic{App: app})
+		default:
 			result.Untested = append(result.Untested, app)
 		}
 	}
 	return result, nil
+}
+
+// stillToLoad returns the apps that the proxy may lack only because the edge waits for its first answers. Their
+// rows stay on trial. Without a home, an edge may become ready only after a trial, so that does not count.
+func (e *Edge) stillToLoad(apps []string) map[string]bool {
+	starts := e.cfg.Home != "" && e.Ready() != nil
+	awaited := map[string]bool{}
+	for _, app := range apps {
+		view, _ := e.catalog.Lookup(app)
+		awaited[app] = starts || !view.Whole
+	}
+	return awaited
 }
 
 // loaded returns nil if the proxy has an app as the catalog shows it.
@@ -123,7 +151,7 @@ func (e *Edge) allAlarms() alarm.Findings { return alarm.FindingsOf(e.facts.Fact
 // remarks returns the lines that /readyz adds to "ready".
 func (e *Edge) remarks() (lines []string) {
 	if e.catalog.Direct() {
-		lines = append(lines, "The edge follows its home region "+e.cfg.Home+" directly, without a canary, because no router judges its changes in time.")
+		lines = append(lines, "No router answers, so only the machines of the home region "+e.cfg.Home+" are current.")
 	}
 	if e.catalog.HomeUnreachable() {
 		lines = append(lines, "No node of the home region "+e.cfg.Home+" answers, so changes arrive only through a router. "+
@@ -132,7 +160,7 @@ func (e *Edge) remarks() (lines []string) {
 		lines = append(lines, "No ready node of the home region "+e.cfg.Home+" answers, so the edge takes its machines from a router, if it has one. "+
 			"If the region has a ready node, check that this host reaches its gRPC port (TCP 7401 by default).")
 	}
-	if age := e.lag.age(); age >= poolstream.HungAfter {
+	if age := e.lag.age(); age >= patience.Alarm {
 		lines = append(lines, "The proxy has taken no change for "+age.Round(time.Second).String()+", so it may use outdated machines.")
 	}
 	return append(lines, e.allAlarms().Texts()...)

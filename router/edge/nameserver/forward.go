@@ -23,6 +23,7 @@ const (
 	maxResolvConf = 1 << 20        // bytes
 	rereadEvery   = time.Second
 	askNextAfter  = 700 * time.Millisecond // without an answer from a server
+	askWithin     = 3 * time.Second        // resolvers give up after 5 s
 )
 
 // forwarder passes queries on to the host's name servers. It has no cache. Safe for concurrent use.
@@ -115,7 +116,7 @@ func ask(ctx context.Context, server netip.AddrPort, query *dns.Msg) *dns.Msg {
 }
 
 func roundTrip(ctx context.Context, network string, server netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
-	client := dns.Client{Net: network, Timeout: firstAnswerTimeout}
+	client := dns.Client{Net: network, Timeout: askWithin}
 	conn, err := client.DialContext(ctx, server.String())
 	if err != nil {
 		return nil, err

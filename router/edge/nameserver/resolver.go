@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
 const (
 	privateDomain = "firebreak.internal"
 	privateTTL    = 60 // seconds, of the proxy's address for an app that has machines
-
-	// newAppTimeout is how long a query waits for the proxy to get its app. musl asks again after 2.5 s.
-	newAppTimeout = 2 * time.Second
 )
 
 // Resolver makes a Server the resolver of a host's containers. The package comment explains it.
@@ -119,7 +118,7 @@ func (r *resolver) awaitProxy(ctx context.Context, app string) {
 	if ctx.Err() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, newAppTimeout)
+	ctx, cancel := context.WithTimeout(ctx, patience.NewPrivateApp)
 	defer cancel()
 	if view, _ := r.zone.catalog.Get(ctx, app); len(view.Endpoints) > 0 {
 		r.delivered(ctx)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -16,9 +17,8 @@ const (
 	fewMachines = 32
 
 	// A snapshot may outlast a change until it is agePerMachine old for each of its machines, and at most
-	// maxAge. So an app that changes all the time spends only a small part of a core on each name.
+	// patience.Snapshot. So an app that changes all the time spends only a small part of a core on each name.
 	agePerMachine = 10 * time.Microsecond
-	maxAge        = time.Second
 
 	// partsPerMachine bounds a snapshot: its parts together list each machine at most so many times.
 	partsPerMachine = 32
@@ -79,7 +79,7 @@ func (s *snapshots) view(name string, now time.Time) appView {
 	case !now.Before(app.lastsTill):
 		app.view = current
 		app.snapshot = &snapshot{app: app, room: partsPerMachine * machines, parts: map[partKey]part{}}
-		app.lastsTill = now.Add(min(time.Duration(machines)*agePerMachine, maxAge))
+		app.lastsTill = now.Add(min(time.Duration(machines)*agePerMachine, patience.Snapshot))
 	}
 	return appView{View: app.view, snapshot: app.snapshot}
 }

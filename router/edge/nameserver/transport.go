@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
@@ -26,10 +27,6 @@ const (
 	batchSize      = 32      // datagrams of one system call
 	tcpTimeout     = 10 * time.Second
 	acceptPause    = 100 * time.Millisecond // after an error, such as too many open files
-
-	// firstAnswerTimeout is how long a question waits for the first answer about its app. A
-	// router waits 2 s for a silent region, and resolvers give up after 5.
-	firstAnswerTimeout = 3 * time.Second
 )
 
 // serveUDP answers datagrams in one goroutine, as many with one system call as have come. Only
@@ -183,7 +180,7 @@ func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.Addr
 }
 
 func (s *Server) awaitAnswer(ctx context.Context, x *exchange) {
-	ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, patience.NewApp)
 	defer cancel()
 	if !s.names.waits(x) {
 		cancel()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -45,7 +46,7 @@ func newZone(domain string, ttl uint32, c *catalog.Client) (*zone, error) {
 // router or a node of the home is connected, or the edge has just started to connect.
 func (z *zone) routerMayAnswer() bool {
 	err := z.catalog.Err()
-	return err == nil || z.catalog.Direct() || errors.Is(err, catalog.ErrConnecting) && time.Since(z.opened) < firstAnswerTimeout
+	return err == nil || z.catalog.Direct() || errors.Is(err, catalog.ErrConnecting) && time.Since(z.opened) < patience.NewApp
 }
 
 // name is a parsed name in the zone. An empty part does not restrict the machines.

@@ -6,51 +6,34 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
-const (
-	// A canary whose stream breaks within crashWindow of a change or a trial fails the checks for
-	// crashCountsFor, because the proxy's other processes may be about to crash too. If no check has
-	// noticed by then, it waits up to crashWaitsFor for one: a template can delay the next check.
-	crashWindow    = 2 * time.Second
-	crashCountsFor = time.Second
-	crashWaitsFor  = 6 * time.Second
+const loadWithin = 1500 * time.Millisecond // catalog.Config.Loaded has 2 s
 
-	// HungAfter is how long a canary may owe an answer. A router raises its alarm after the same time.
-	HungAfter = 15 * time.Second
-
-	loadWithin = 1500 * time.Millisecond // catalog.Config.Loaded has 2 s
-)
-
-// Alive returns once every canary has answered a new check, or one has failed it. tested are the apps
-// on trial of which some canary had a pool when it answered.
+// Alive returns once every canary has answered a new check, or one has failed it. It fails while TakeCrash
+// has something. tested are the apps on trial of which some canary had a pool when it answered.
 func (s *Server) Alive(ctx context.Context, onTrial []string) (tested map[string]bool, err error) {
-	canaries := slices.DeleteFunc(s.connected(), func(c *client) bool { return c.checks == nil })
-	if slices.ContainsFunc(canaries, func(c *client) bool { return c.onDemand }) {
-		release := fetch(ctx, s.cfg.Catalog, onTrial)
-		defer release()
+	if crash := s.crash.Load(); crash != nil {
+		return nil, *crash
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	asked := make([]*check, len(canaries))
-	for i, c := range canaries {
-		asked[i] = c.checks.askTrial(onTrial)
-		g.Go(func() error {
-			err := asked[i].wait(ctx)
-			if errors.Is(err, errCrashed) {
-				wakeup.Send(c.crashNoticed)
-			}
-			return err
-		})
+	var asked []*check
+	for _, c := range s.connected() {
+		if c.checks != nil {
+			one := c.checks.askTrial(onTrial)
+			asked = append(asked, one)
+			g.Go(func() error { return one.wait(ctx) })
+		}
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
@@ -62,11 +45,19 @@ func (s *Server) Alive(ctx context.Context, onTrial []string) (tested map[string
 	return tested, nil
 }
 
-// Hung returns an error if a canary has not answered a check for HungAfter.
+// TakeCrash returns an error if a canary's stream has broken since the last call.
+func (s *Server) TakeCrash() error {
+	if crash := s.crash.Swap(nil); crash != nil {
+		return *crash
+	}
+	return nil
+}
+
+// Hung returns an error if a canary has not answered a check for patience.Alarm.
 func (s *Server) Hung() error {
 	for _, c := range s.connected() {
-		if c.checks != nil && c.checks.owedFor() >= HungAfter {
-			return fmt.Errorf("proxy %q hangs: it has not answered its check for %v. Restart it", c.name, HungAfter)
+		if c.checks != nil && c.checks.owedFor() >= patience.Alarm {
+			return fmt.Errorf("proxy %q hangs: it has not answered its check for %v. Restart it", c.name, patience.Alarm)
 		}
 	}
 	return nil
@@ -213,13 +204,6 @@ func (c *checks) answer(a *poolv1.Answer) {
 		c.open.finish(err)
 		c.open = nil
 	}
-}
-
-// isAwaited reports whether a check has no answer.
-func (c *checks) isAwaited() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.open != nil || c.next != nil
 }
 
 // owedFor returns the age of the oldest check without an answer, or zero.

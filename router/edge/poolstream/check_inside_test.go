@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
 )
 
@@ -21,7 +22,7 @@ func TestACanaryHangsWhileItOwesAnOldAnswer(t *testing.T) {
 		}
 		want(time.Hour, false)
 		canary.checks.ask()
-		want(HungAfter-time.Second, false)
+		want(patience.Alarm-time.Second, false)
 		sent := canary.checks.take()
 		want(time.Second, true)
 		canary.checks.answer(&poolv1.Answer{Check: sent.id})

@@ -110,7 +110,7 @@ func TestASilentCanaryHangsTheCheck(t *testing.T) {
 	wantFailure(t, result, context.Canceled.Error())
 }
 
-func TestACanaryThatCrashesFailsTheCheckAndIsThenForgotten(t *testing.T) {
+func TestACanaryThatCrashesFailsTheChecksUntilItsCrashIsTaken(t *testing.T) {
 	t.Parallel()
 	e, p := canary(t)
 	result := begin(t.Context(), e.alive)
@@ -118,6 +118,10 @@ func TestACanaryThatCrashesFailsTheCheckAndIsThenForgotten(t *testing.T) {
 	p.Disconnect()
 	wantFailure(t, result, "may have crashed")
 	routertest.Eventually(t, false, e.HasClients)
+	wantFailure(t, begin(t.Context(), e.alive), "may have crashed")
+	if e.TakeCrash() == nil || e.TakeCrash() != nil {
+		t.Error("the crash must be taken once")
+	}
 	wantPass(t, begin(t.Context(), e.alive))
 }
 
@@ -129,7 +133,7 @@ func TestACrashAfterTheAnswerFailsTheNextCheck(t *testing.T) {
 	wantFailure(t, begin(t.Context(), e.alive), "may have crashed")
 }
 
-func TestACanaryTestsOnlyThePoolsThatItFollows(t *testing.T) {
+func TestACanaryWithAFixedListTestsOnlyThat(t *testing.T) {
 	t.Parallel()
 	r := routertest.Start(t)
 	r.Set("web", healthy("iad", "a", "10.0.0.1"))
@@ -143,36 +147,30 @@ func TestACanaryTestsOnlyThePoolsThatItFollows(t *testing.T) {
 	}
 }
 
-func TestACanaryOnDemandHasThePoolsOfATrialWhileItLasts(t *testing.T) {
-	t.Parallel()
-	r := routertest.Start(t)
-	r.Set("web", healthy("iad", "a", "10.0.0.1"))
-	r.Set("api", healthy("iad", "b", "10.0.0.2", routertest.Serving(&regionv1.Service{Name: "http", Port: 80}, &regionv1.Service{Name: "admin", Port: 81})))
-	r.Mute("mute")
-	e := start(t, r, catalog.Config{})
-	p := pooltest.Connect(t, e.target, &request{Canary: true, OnDemand: true, AddPools: []string{"web"}})
-	await(p, "web", "10.0.0.1:80")
-	if pools, tested := e.try(p, "api", "mute", "web"); pools != "?api/admin ?api/http web" || tested != "api web" {
-		t.Errorf("the check names %q and tests %q", pools, tested)
-	}
-	loaded := begin(t.Context(), e.Loaded)
-	p.Answer(p.NextCheck(), "")
-	wantPass(t, loaded)
-	p.Send(&request{AddPools: []string{"?api/admin"}})
-	p.Until(func() bool { return p.Refused["?api/admin"] != "" })
-	if p.Pools["?api/admin"].String() != "10.0.0.2:81" || p.Pools["api"] != nil {
-		t.Errorf("in the trial, the proxy has %v", p.Pools)
-	}
-	if e.try(p); len(p.Pools) != 1 {
-		t.Errorf("after the trial, the proxy has %v", p.Pools)
-	}
-}
-
-func TestOnDemandNeedsACanary(t *testing.T) {
-	t.Parallel()
-	p := pooltest.Connect(t, start(t, routertest.Start(t), catalog.Config{}).target, &request{OnDemand: true})
-	if _, err := p.Stream.Recv(); err == nil || !strings.Contains(err.Error(), "set canary too") {
-		t.Errorf("got %v", err)
+func TestACanaryThatAddsPoolsLaterHasThoseOfATrialWhileItLasts(t *testing.T) {
+	for name, first := range map[string][]string{"without a list": nil, "after a list": {"web"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := routertest.Start(t)
+			r.Set("web", healthy("iad", "a", "10.0.0.1"))
+			r.Set("api", healthy("iad", "b", "10.0.0.2", routertest.Serving(&regionv1.Service{Name: "http", Port: 80}, &regionv1.Service{Name: "admin", Port: 81})))
+			e := start(t, r, catalog.Config{AllApps: true})
+			routertest.Located(t, e.catalog, "api")
+			p := pooltest.Connect(t, e.target, &request{Canary: true, AddPools: first})
+			p.Send(&request{AddPools: []string{"web", "?api/admin"}})
+			p.Until(func() bool { return p.Refused["?api/admin"] != "" && p.Pools["web"] != nil })
+			if pools, tested := e.try(p, "api", "web"); pools != "?api/admin ?api/http web" || tested != "api web" {
+				t.Errorf("the check names %q and tests %q", pools, tested)
+			}
+			admin := p.Pools["?api/admin"]
+			if admin.String() != "10.0.0.2:81" || admin.Last.GetApp() != "?api/admin" || p.Pools["api"] != nil {
+				t.Errorf("in the trial, the proxy has %v", p.Pools)
+			}
+			routertest.Eventually(t, 1, func() int {
+				e.try(p)
+				return len(p.Pools)
+			})
+		})
 	}
 }
 
@@ -189,8 +187,8 @@ func TestACanaryThatSaysGoodbyeFailsNothingAndTestsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantPass(t, result)
-	if len(tested) > 0 {
-		t.Errorf("it has tested %v", tested)
+	if crash := e.TakeCrash(); len(tested) > 0 || crash != nil {
+		t.Errorf("tested %v, crash %v", tested, crash)
 	}
 	if _, err := p.Stream.Recv(); !errors.Is(err, io.EOF) {
 		t.Errorf("the stream ended with %v", err)

@@ -23,25 +23,23 @@ type stream = grpc.BidiStreamingServer[poolv1.WatchPoolsRequest, poolv1.WatchPoo
 // client is one stream.
 type client struct {
 	// Set by newClient, then constant.
-	server       *Server
-	stream       stream
-	name         string
-	checks       *checks       // nil unless it is a canary
-	onDemand     bool          // it takes the pools of all apps on trial
-	crashNoticed chan struct{} // of size 1: Alive has returned errCrashed for it
+	server *Server
+	stream stream
+	name   string
+	checks *checks // nil unless it is a canary
 
 	sent   progress.Mark // the changes of the catalog that are sent
 	closed atomic.Bool   // it has closed its sending side
 
 	// Owned by run.
-	mirror    *mirror
-	changedAt time.Time // when a change or a check with pools on trial was last sent
+	mirror       *mirror
+	hasFixedList bool // its first message has named pools, and no later one has: it may be unable to take others
 }
 
 func newClient(s *Server, stream stream, first *poolv1.WatchPoolsRequest) *client {
 	c := &client{
 		server: s, stream: stream, name: cmp.Or(shorten(first.GetClient()), "without a name"),
-		mirror: newMirror(s.cfg.Catalog, first.GetRoutes()), onDemand: first.GetOnDemand(), crashNoticed: make(chan struct{}, 1),
+		mirror: newMirror(s.cfg.Catalog, first.GetRoutes()), hasFixedList: len(first.GetAddPools()) > 0,
 	}
 	if first.GetCanary() {
 		c.checks = newChecks(c.name)
@@ -65,6 +63,7 @@ func (c *client) run(ctx context.Context, first *poolv1.WatchPoolsRequest) error
 		}
 		select {
 		case req := <-requests:
+			c.hasFixedList = c.hasFixedList && len(req.GetAddPools()) == 0
 			if err := c.mirror.request(req); err != nil {
 				return err
 			}
@@ -102,19 +101,15 @@ func (c *client) receive(ctx context.Context, requests chan<- *poolv1.WatchPools
 // update sends what the client lacks, and the check that is due.
 func (c *client) update() error {
 	check := c.checks.take() // first, so that the update has all changes that the check is about
-	if c.onDemand && check != nil && check.onTrial != nil {
-		c.mirror.setTrial(check.onTrial)
+	if !c.hasFixedList && check != nil && check.onTrial != nil {
+		c.mirror.setTrial(check.onTrial, time.Now())
 	}
 	u := c.mirror.update()
 	if !u.isEmpty() {
-		c.changedAt = time.Now()
 		c.server.metrics.updates.Inc()
 	}
 	if check != nil {
 		pools, apps := c.mirror.poolsOf(check.onTrial)
-		if len(pools) > 0 {
-			c.changedAt = time.Now()
-		}
 		c.checks.setNamed(apps)
 		u.setCheck(check.id, pools)
 	}
@@ -125,11 +120,6 @@ func (c *client) update() error {
 	}
 	c.sent.Set(c.mirror.cursor, nil)
 	return nil
-}
-
-// mayHaveCrashed reports whether the client is a canary whose broken stream may be the fault of a change.
-func (c *client) mayHaveCrashed() bool {
-	return c.checks != nil && !c.closed.Load() && (c.checks.isAwaited() || time.Since(c.changedAt) < crashWindow)
 }
 
 func ignoreEOF(err error) error {

@@ -11,8 +11,11 @@
 // # As a canary
 //
 // A client that calls itself a canary gets a Check for each call of Server.Alive. The check hangs while
-// the client does not answer, and fails if the stream breaks. The router then counts the proxy as lost. Other
+// the client does not answer. A stream that ends without a goodbye is a crash: see Server.TakeCrash. Other
 // clients decide nothing.
+//
+// A canary also gets the pools of the apps on trial, because it may ask for them at their first request.
+// Only one that has named all its pools in its first message gets no others.
 //
 // This package is not a supported API: any release may change it.
 package poolstream

@@ -32,7 +32,7 @@ type mirror struct {
 
 	pools  map[string]map[string]*pool // by app, and then by name
 	named  map[string]func()           // by the name of a pool: ends the catalog's watch of its app
-	trial  map[string]string           // the apps of the pools that only a trial needs, by the name of the pool
+	trial  map[*pool]time.Time         // the pools that only a trial needs, and when a check last named them
 	cursor catalog.Cursor              // the client has the changes up to here
 	stale  time.Time                   // since when the whole catalog was outdated at the last update; zero if it was not
 
@@ -43,7 +43,7 @@ type mirror struct {
 
 func newMirror(c *catalog.Client, followRoutes bool) *mirror {
 	m := &mirror{
-		catalog: c, pools: map[string]map[string]*pool{}, named: map[string]func(){},
+		catalog: c, pools: map[string]map[string]*pool{}, named: map[string]func(){}, trial: map[*pool]time.Time{},
 		next: &update{}, dirty: map[string]struct{}{},
 	}
 	if followRoutes {
@@ -157,22 +157,6 @@ func (m *mirror) markChanges() {
 			m.dirty[app] = struct{}{}
 		}
 	}
-}
-
-// poolsOf returns the sorted names of the pools of some apps, as far as the client has them, and
-// the apps that have one.
-func (m *mirror) poolsOf(apps map[string]struct{}) (names []string, loaded map[string]bool) {
-	loaded = map[string]bool{}
-	for app := range apps {
-		for name, p := range m.pools[app] {
-			if p.isSent() {
-				names = append(names, name)
-				loaded[app] = true
-			}
-		}
-	}
-	slices.Sort(names)
-	return names, loaded
 }
 
 // views looks each app up once, so that the routes and the pools of an update agree.

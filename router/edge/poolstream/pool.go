@@ -18,6 +18,7 @@ type pool struct {
 	name, app string
 	selector  endpoint.Selector
 	ofRoute   bool
+	ofTrial   bool
 
 	// What the client has.
 	head      *poolv1.Pool // the fields that every message repeats, without the age; nil before the first message
@@ -51,6 +52,9 @@ func (p *pool) update(u *update, indexed indexedView, locality string) {
 		Name: p.name, App: p.app, Regions: poolwire.Regions(targets), Complete: view.Covered,
 		NoMachines: view.Complete && !backend.HasMachines(view) && !p.ofRoute,
 	}
+	if p.ofTrial {
+		head.App = p.name // a client may keep its pools by app
+	}
 	if len(targets) == 0 {
 		head.Idle = idleAwake(view)
 	}
@@ -82,7 +86,7 @@ func idleAwake(view catalog.View) uint32 {
 // maySend reports whether a view may replace what the client has, perhaps from an earlier stream.
 func (p *pool) maySend(view catalog.View) bool {
 	switch {
-	case backend.Known(view):
+	case backend.Known(view), p.ofTrial: // the pool of a trial replaces none that has traffic
 		return true
 	case view.Whole:
 		return p.isSent() || len(view.Asleep) > 0 // a client that has machines must hear that the last one ended

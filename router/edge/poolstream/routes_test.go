@@ -137,7 +137,7 @@ func TestUpdatesAddUpToTheCatalog(t *testing.T) {
 		p.Until(func() bool { return p.RoutesComplete && len(p.Pools) == len(seededApps) })
 		for step := range 40 {
 			r.Set(seededApps[random.IntN(len(seededApps))], randomMachines(random)...)
-			r.Ask()()
+			r.Sync()
 			routertest.Eventually(t, "", func() string { // the catalog may still change by itself
 				result := begin(t.Context(), e.alive)
 				p.Answer(p.NextCheck(), "")

@@ -2,13 +2,12 @@ package poolstream
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -40,6 +39,8 @@ type Server struct {
 	cfg     Config
 	metrics *metrics
 
+	crash atomic.Pointer[error] // see TakeCrash
+
 	mu      sync.Mutex // guards clients
 	clients map[*client]struct{}
 }
@@ -65,9 +66,6 @@ func (s *Server) WatchPools(stream stream) error {
 	if first.GetRoutes() && !s.cfg.Routes {
 		return errNoRoutes
 	}
-	if first.GetOnDemand() && !first.GetCanary() {
-		return status.Error(codes.InvalidArgument, "on_demand is only for a canary: set canary too, or clear on_demand")
-	}
 	c := newClient(s, stream, first)
 	if !s.add(c) {
 		return status.Errorf(codes.ResourceExhausted, "stream limit reached (%d): follow all pools on one stream", maxStreams)
@@ -81,26 +79,21 @@ func (s *Server) WatchPools(stream stream) error {
 	return err
 }
 
-var errCrashed = errors.New("disconnected without a goodbye, and may have crashed")
-
-// end removes a client whose stream has ended, and releases those who wait for it.
+// end removes a client whose stream has ended, and releases those who wait for it. The catalog checks at
+// once when a canary leaves, so a crash counts against the rows that are on trial at this moment.
 func (s *Server) end(c *client) {
 	c.sent.Set(progress.All, nil)
-	if c.mayHaveCrashed() {
-		c.checks.end(fmt.Errorf("proxy %q %w", c.name, errCrashed))
-		time.AfterFunc(crashCountsFor, func() {
-			select {
-			case <-c.crashNoticed:
-			case <-time.After(crashWaitsFor - crashCountsFor):
-			}
-			s.remove(c)
-		})
+	defer s.remove(c) // last, so that a check without this client approves nothing
+	if c.checks == nil {
 		return
 	}
-	s.remove(c)
-	if c.checks != nil {
-		c.checks.end(nil)
+	var crash error
+	if !c.closed.Load() {
+		crash = fmt.Errorf("proxy %q disconnected without a goodbye, and may have crashed", c.name)
+		s.crash.Store(&crash)
 	}
+	s.cfg.Checkers.Leave()
+	c.checks.end(crash)
 }
 
 func (s *Server) add(c *client) (added bool) {
@@ -116,9 +109,6 @@ func (s *Server) add(c *client) (added bool) {
 }
 
 func (s *Server) remove(c *client) {
-	if c.checks != nil {
-		s.cfg.Checkers.Add(-1) // first, so that a check without this client approves nothing
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.clients, c)

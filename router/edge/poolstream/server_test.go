@@ -135,10 +135,10 @@ func TestAChangeAmong20000MachinesSendsOneEndpoint(t *testing.T) {
 	e := start(t, r, catalog.Config{Home: "iad", NoCanary: true})
 	p := e.follow("web")
 	routertest.Eventually(t, true, e.HasClients)
-	streams := map[string]*routertest.Stream{"ams": r.Accept(), "iad": r.AcceptHome()}
+	stream := r.Accept()
 	publish := func(i int, change func(*regionv1.Machine)) {
 		m := healthy([]string{"iad", "ams"}[i%2], fmt.Sprintf("%020d", i), fmt.Sprintf("10.0.%d.%d", i/250, i%250+1), change)
-		streams[m.Region].Send(&routerv1.WatchResponse{App: "web", Region: m.Region, Event: &routerv1.WatchResponse_Machine{Machine: m.Machine}})
+		stream.Send(&routerv1.WatchResponse{App: "web", Region: m.Region, Event: &routerv1.WatchResponse_Machine{Machine: m.Machine}})
 	}
 	for i := range 20_000 {
 		switch i % 10 {
@@ -150,9 +150,7 @@ func TestAChangeAmong20000MachinesSendsOneEndpoint(t *testing.T) {
 			publish(i, routertest.Weighing(1))
 		}
 	}
-	for _, stream := range streams {
-		stream.Send(&routerv1.WatchResponse{App: "web", Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{Complete: true}}})
-	}
+	stream.Send(&routerv1.WatchResponse{App: "web", Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{Complete: true}}})
 	p.Until(func() bool { return p.Pools["web"] != nil && len(p.Pools["web"].Endpoints) == 14_000 })
 	if parts := e.follow("web").Next(); len(parts) < 2 || len(parts[0].GetPools()[0].GetRegions()) != 2 {
 		t.Fatalf("the whole pool has %d messages", len(parts))

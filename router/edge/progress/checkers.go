@@ -15,13 +15,13 @@ type Checkers struct {
 	count int
 }
 
-// NewCheckers returns a count of zero.
-func NewCheckers(c *catalog.Client) *Checkers {
-	c.SetChecking(false)
-	return &Checkers{catalog: c}
+// NewCheckers returns a count that begins with the proxies that are always there.
+func NewCheckers(c *catalog.Client, count int) *Checkers {
+	c.SetChecking(count > 0)
+	return &Checkers{catalog: c, count: count}
 }
 
-// Add changes the count. A nil Checkers counts nothing: its edge always has a proxy to test.
+// Add changes the count. A nil Checkers counts nothing.
 func (c *Checkers) Add(delta int) {
 	if c == nil {
 		return
@@ -30,4 +30,17 @@ func (c *Checkers) Add(delta int) {
 	defer c.mu.Unlock()
 	c.count += delta
 	c.catalog.SetChecking(c.count > 0) // it does not block
+}
+
+// Leave is Add(-1) for a proxy that may have been the only one with some rows. Their trials begin anew,
+// and the catalog checks at once.
+func (c *Checkers) Leave() {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.count--
+	c.catalog.SetChecking(false)
+	c.catalog.SetChecking(c.count > 0)
 }

@@ -1,5 +1,5 @@
 // Package progress says how far a proxy has taken the changes of a catalog. An edge waits
-// for that before it answers its router as a canary.
+// for that before it passes a check as a canary.
 //
 // This package is not a supported API: any release may change it.
 package progress

@@ -4,18 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 // AliveWithin is the catalog.Config.AliveWithin that suits Alive: it leaves 3 s for the check
 // and the reload.
-const AliveWithin = maxDelay + 3*time.Second
+const AliveWithin = patience.Batch + 3*time.Second
 
 // ReachesProxy reports whether some template has a check or a reload. Without one, Alive learns
 // nothing of the proxy.
@@ -25,7 +27,7 @@ func ReachesProxy(templates []Spec) bool {
 
 // Alive suits catalog.Config.Alive. It returns once every template has dealt with the changes
 // that the catalog shows now. It fails while the last rendering, check or reload of a template
-// has failed. An update that has succeeded without some rows is no failure: see Refuses.
+// has failed. An update that has succeeded without some rows is no failure: see Refused.
 //
 // It waits for the first rendering, or a restart would let an untried change through. It never waits
 // for an answer that a template lacks: the router may send that only after Alive has returned.
@@ -58,17 +60,28 @@ func (r *Renderer) Tested(app string) bool {
 	})
 }
 
-// Refuses reports whether the last update has passed only without an app, or without a machine or a route of it.
-func (r *Renderer) Refuses(app string) bool {
-	return slices.ContainsFunc(r.jobs, func(j *job) bool {
+// Refused returns the regions of an app of which the last update has left out a machine or a route, in order to pass.
+func (r *Renderer) Refused(app string) (topics []scope.Topic) {
+	regions := map[string]bool{}
+	for _, j := range r.jobs {
 		seen := j.accepted.Load()
 		if seen == nil || len(seen.rejected) == 0 {
-			return false
+			continue
 		}
-		isRefused := func(rt route.Route) bool { return rt.App == app && !rt.Vacant() && seen.rejectsRoute(rt) }
-		refusesRoute := seen.routes != nil && slices.ContainsFunc(seen.routes.All(), isRefused)
-		return refusesRoute || seen.keepsBack(app)
-	})
+		maps.Copy(regions, seen.keptBack(app))
+		if seen.routes == nil {
+			continue
+		}
+		for _, rt := range seen.routes.All() {
+			if rt.App == app && !rt.Vacant() && seen.rejectsRoute(rt) {
+				regions[rt.Region] = true
+			}
+		}
+	}
+	for _, region := range slices.Sorted(maps.Keys(regions)) {
+		topics = append(topics, scope.Topic{Region: region, App: app})
+	}
+	return topics
 }
 
 // markDone tells Alive that the changes up to the job's cursor are dealt with.

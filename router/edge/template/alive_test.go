@@ -15,7 +15,7 @@ import (
 // set sets machines, and waits until the catalog has installed them.
 func (f *fixture) set(app string, machines ...routertest.Machine) {
 	f.Set(app, machines...)
-	f.Ask()()
+	f.Sync()
 }
 
 func (f *fixture) alive(r *Renderer) error {
@@ -27,6 +27,8 @@ func (f *fixture) alive(r *Renderer) error {
 	}
 	return err
 }
+
+func refuses(r *Renderer, app string) bool { return len(r.Refused(app)) > 0 }
 
 // running runs a template of the app web, and waits for its first file.
 func (f *fixture) running(text string, spec Spec) *Renderer {
@@ -65,16 +67,16 @@ func TestARowThatFailsAnyStepIsKeptBackUntilItChanges(t *testing.T) {
 			for range 2 { // the second time without a change
 				err := f.alive(r)
 				alarms := fmt.Sprint(r.Alarms().Texts())
-				if err != nil || read(f.path("to")) != "10.0.0.2;10.0.0.3;" || !r.Refuses("web") {
-					t.Errorf("error %v, file %s, refused %t", err, read(f.path("to")), r.Refuses("web"))
+				if err != nil || read(f.path("to")) != "10.0.0.2;10.0.0.3;" || !refuses(r, "web") {
+					t.Errorf("error %v, file %s, refused %t", err, read(f.path("to")), refuses(r, "web"))
 				}
 				if !strings.Contains(alarms, "machine iad/iad-1/bad of app web;") || !strings.Contains(alarms, what) {
 					t.Errorf("alarms: %s", alarms)
 				}
 			}
 			f.set("web", healthy("iad", "bad", "10.0.0.4"))
-			if err := f.alive(r); err != nil || read(f.path("to")) != "10.0.0.4;" || r.Refuses("web") {
-				t.Errorf("after the fix: error %v, file %s, refused %t", err, read(f.path("to")), r.Refuses("web"))
+			if err := f.alive(r); err != nil || read(f.path("to")) != "10.0.0.4;" || refuses(r, "web") {
+				t.Errorf("after the fix: error %v, file %s, refused %t", err, read(f.path("to")), refuses(r, "web"))
 			}
 		})
 	}
@@ -101,7 +103,7 @@ func TestAliveReturnsAlthoughEachReloadMeetsANewChange(t *testing.T) {
 	}
 }
 
-// A restarted edge gets the held change among its first answers.
+// A restarted edge gets the rows on trial among its first answers.
 func TestAliveTriesTheFirstFile(t *testing.T) {
 	for name, silent := range map[string]string{"at the start": "", "after it has waited": "ams"} {
 		t.Run(name, func(t *testing.T) {
@@ -116,7 +118,7 @@ func TestAliveTriesTheFirstFile(t *testing.T) {
 					t.Fatal(err)
 				}
 				f.Silence("")
-				f.Ask()()
+				f.Sync()
 			}
 			if f.alive(r) == nil {
 				t.Error("Alive passes before the check")
@@ -153,8 +155,8 @@ func TestAProxyThatFailsByItselfBlamesNoRow(t *testing.T) {
 			r := f.running("", Spec{Check: commands["check"], Reload: commands["reload"]})
 			write(t, f.path("broken"), "")
 			f.set("web", healthy("iad", "a", "10.0.0.1"), healthy("iad", "b", "10.0.0.2"))
-			if err := f.alive(r); err == nil || !strings.Contains(err.Error(), what) || r.Refuses("web") {
-				t.Errorf("error %v, refused %t", err, r.Refuses("web"))
+			if err := f.alive(r); err == nil || !strings.Contains(err.Error(), what) || refuses(r, "web") {
+				t.Errorf("error %v, refused %t", err, refuses(r, "web"))
 			}
 		})
 	}

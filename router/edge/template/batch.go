@@ -1,10 +1,9 @@
 package template
 
-import "time"
+import (
+	"time"
 
-const (
-	quietFor = 200 * time.Millisecond // without a change, before a template is rendered
-	maxDelay = 2 * time.Second        // from the first change until then, however many follow
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
 // batch collects the changes between two renderings. The zero batch is empty.
@@ -33,7 +32,7 @@ func (b *batch) extend(now time.Time) time.Duration {
 	if b.empty() {
 		b.first = now
 	}
-	wait := min(quietFor, b.first.Add(maxDelay).Sub(now))
+	wait := min(patience.Quiet, b.first.Add(patience.Batch).Sub(now))
 	b.due = now.Add(wait)
 	return wait
 }

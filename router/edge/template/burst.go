@@ -6,13 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
-
-// foreignRoutesEvery is the least time between two updates that add foreign routes. Each reload can leave an
-// old worker of nginx or HAProxy behind.
-const foreignRoutesEvery = 10 * time.Second
 
 // burst batches the new routes of other regions. It never holds back a route of the home, a change of a
 // route that the proxy has, or a change of that route's machines. The zero burst holds back nothing.
@@ -39,7 +36,7 @@ func (j *job) noteForeignRoutes(seen *snapshot, now time.Time) {
 		return
 	}
 	if len(newForeignRoutes(j.home.loaded.routes, seen.routes, j.cfg.Catalog.Home())) > 0 {
-		b.until = now.Add(foreignRoutesEvery)
+		b.until = now.Add(patience.ForeignRoutes)
 	}
 }
 

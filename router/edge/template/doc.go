@@ -78,8 +78,8 @@
 //   - a proxy that fails after the reload command has returned;
 //   - the result of a reload that the minimum interval postpones, so such a template needs a check.
 //
-// An app is untested if no template with a check or a reload reads its machines, if a new foreign
-// route of it waits for its 10 s, or while the template waits for the first answer about an app.
+// An app is untested if no template with a check or a reload reads its machines, or if a new foreign
+// route of it waits for its 10 s. While the edge waits for its first answers, the rows stay on trial.
 //
 // A single rendering (--once) is never a canary.
 //

@@ -17,6 +17,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -147,10 +148,6 @@ func (p *pass) env(name string) string {
 
 var errNoCatalog = errors.New("not connected to a router, because no template needed one at startup: restart the command")
 
-// newAppWait is how long a file waits for an app that a row or metadata has named anew. Then
-// the app counts as empty, so that one row cannot hold back the news of all other apps.
-const newAppWait = 3 * time.Second
-
 // await notes apps as used, and as missing unless they have an answer.
 func (p *pass) await(apps ...string) {
 	for _, app := range apps {
@@ -209,7 +206,7 @@ func (p *pass) view(name any, app string) (catalog.View, error) {
 		watched = watchedApp{release, time.Now()}
 		in.watched[app] = watched
 	}
-	if !literal && in.complete && time.Since(watched.since) >= newAppWait {
+	if !literal && in.complete && time.Since(watched.since) >= patience.NewApp {
 		p.apps[app], p.unanswered = true, cmp.Or(p.unanswered, backend.Ready(in.cfg.Catalog, false, app))
 	} else {
 		p.await(app)

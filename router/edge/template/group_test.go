@@ -122,8 +122,8 @@ func TestAliveDoesNotWaitForAPostponedReload(t *testing.T) {
 	r := f.running("", Spec{Check: "! grep -q 66 {}", Reload: "true", MinInterval: time.Hour})
 	for address, refused := range map[string]bool{"10.0.0.2": false, "10.0.0.66": true} {
 		f.set("web", healthy("iad", "a", address))
-		if err := f.alive(r); err != nil || r.Refuses("web") != refused {
-			t.Errorf("%s: error %v, refused %t", address, err, r.Refuses("web"))
+		if err := f.alive(r); err != nil || refuses(r, "web") != refused {
+			t.Errorf("%s: error %v, refused %t", address, err, refuses(r, "web"))
 		}
 	}
 }

@@ -3,6 +3,7 @@ package template
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -102,7 +103,7 @@ func TestAnAppThatFailsTheCheckStopsNoOtherChange(t *testing.T) {
 		p.want(1, "api: 10.0.0.2:80;web: 10.0.0.1:80;")
 		p.set("web")
 		p.want(2, "api: 10.0.0.2:80;")
-		if !p.approves(t.Context()) || !p.r.Refuses("bad") || p.r.Refuses("api") {
+		if !p.approves(t.Context()) || !refuses(p.r, "bad") || refuses(p.r, "api") {
 			t.Errorf("%s: the check must pass, and refuse only the bad app", region)
 		}
 		if err := p.r.Loaded("bad"); err == nil || !strings.Contains(err.Error(), "app bad is left out") || p.r.Loaded("api") != nil {
@@ -123,8 +124,8 @@ func TestAForeignMachineIsBlamedWhenAPoolFirstUsesIt(t *testing.T) {
 	p.want(1, "web: 10.0.0.1:80;")
 	p.set("web", far...)
 	p.want(2, "web: 10.1.0.1:80;")
-	if err := p.r.Loaded("web"); err == nil || !strings.Contains(err.Error(), "/c of app web") {
-		t.Errorf("Loaded: %v", err)
+	if got := fmt.Sprint(p.r.Refused("web"), p.r.Loaded("web")); got != "[{ams web}] <nil>" {
+		t.Errorf("a foreign machine must not fail a deploy at home: %s", got)
 	}
 }
 
@@ -134,4 +135,7 @@ func TestAMachineThatFailsTheCheckIsFoundAfterARestart(t *testing.T) {
 	p.r = p.renderer(Config{}, addresses, p.job.files[0])
 	p.job = p.r.jobs[0]
 	p.want(1, "web: 10.0.0.2:80;")
+	if err := p.r.Loaded("web"); err == nil || !strings.Contains(err.Error(), "/c of app web") || fmt.Sprint(p.r.Refused("web")) != "[{iad web}]" {
+		t.Errorf("Loaded: %v; refused: %v", err, p.r.Refused("web"))
+	}
 }

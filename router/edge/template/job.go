@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -88,9 +89,9 @@ func (j *job) run(ctx context.Context) {
 		t.inputs.newFile = err != nil || info.Size() == 0
 	}
 	j.parts.load(j.files[0])
-	j.burst.notBefore = time.Now().Add(foreignRoutesEvery)
+	j.burst.notBefore = time.Now().Add(patience.ForeignRoutes)
 	retry := backoff.New(backoff.Config{Base: 2 * time.Second, Max: 10 * time.Second}, rand.Uint64())
-	poll, due := time.NewTicker(pollEvery), time.NewTimer(quietFor)
+	poll, due := time.NewTicker(pollEvery), time.NewTimer(patience.Quiet)
 	defer poll.Stop()
 	defer due.Stop()
 	var changes batch

@@ -41,7 +41,8 @@ func (j *job) lacks(app string) error {
 	differs := used && !sameMachines(endpoint.HomeOf(then.Candidates), endpoint.HomeOf(now.Candidates)) ||
 		seen.listed != nil && j.cfg.Apps.Has(app, now) && !slices.Contains(seen.listed, app) ||
 		seen.private != nil && seen.private[app] != pool
-	if differs || seen.keepsBack(app) {
+	keptBack := seen.keptBack(app)
+	if differs || keptBack[""] || keptBack[c.Home()] {
 		return errors.New("the proxy has not loaded the app's latest machines")
 	}
 	if seen.routes == nil {

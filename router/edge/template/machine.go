@@ -69,14 +69,21 @@ func containsAll[T comparable](list, wanted []T) bool {
 	return !slices.ContainsFunc(wanted, func(v T) bool { return !slices.Contains(list, v) })
 }
 
-// keepsBack reports whether the files lack an app or one of its machines, because the proxy refuses it.
-func (s *snapshot) keepsBack(app string) bool {
+// keptBack returns the regions of an app's machines that the files lack, because the proxy refuses them. The
+// empty region says that it refuses the whole app.
+func (s *snapshot) keptBack(app string) map[string]bool {
+	regions := map[string]bool{}
 	for p := range s.rejected {
-		if p.app == app {
-			return true
+		switch {
+		case p.app != app:
+		case p.kind == appPart:
+			regions[""] = true
+		default:
+			region, _, _ := strings.Cut(p.name, "/")
+			regions[region] = true
 		}
 	}
-	return false
+	return regions
 }
 
 // refusedMachines returns the alarm about the rejected machines, or nil. It names the first one that

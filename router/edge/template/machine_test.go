@@ -108,7 +108,7 @@ func TestARestartedEdgeNeverReloadsAFileWithoutItsMachines(t *testing.T) {
 	}
 }
 
-func TestAProxyThatRefusesEveryFileStillFailsAfterTheChangeIsTakenBack(t *testing.T) {
+func TestAProxyThatRefusesEveryFileStillFailsWithoutTheChange(t *testing.T) {
 	w := newWeigher(t, NewFile)
 	write(t, w.path("broken"), "")
 	w.set("web", weighted(1, "1"), weighted(3, "3"))

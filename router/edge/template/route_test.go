@@ -257,7 +257,7 @@ func TestARouteOfTheHomeWaitsForNoForeignOne(t *testing.T) {
 	p.set("far", claiming("ams", "10.0.1.1", "crash.test"))
 	p.set("api")
 	p.want(6, ";a.test 503;far.test 503;web.test web;")
-	if !p.r.Refuses("far") {
+	if fmt.Sprint(p.r.Refused("far")) != "[{ams far}]" {
 		t.Error("a route that fails the reload passes its trial")
 	}
 }

@@ -8,14 +8,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
 const (
 	maxTries     = 12 // of one retry of the rejected parts
 	maxPartTries = 64 // of one search among parts of one kind; one part among 10,000 takes up to 28
-
-	retryPartsAfter  = 5 * time.Second // at the earliest
-	retryReloadAfter = time.Minute     // for parts that fail only in a reload, because each try disturbs the proxy
 )
 
 // triesFor bounds a search among n machines, or one by reloads. It is enough to find one bad part. Such
@@ -93,7 +92,7 @@ func (j *job) retryParts(ctx context.Context, seen *snapshot, now time.Time) {
 	parts := sortedParts(seen.rejected)
 	first := rand.IntN(len(parts)) // so that each part gets its turn
 	j.readmit(ctx, seen, now, maxTries, parts[first:], parts[:first])
-	j.parts.retryAt = time.Now().Add(retryPartsAfter)
+	j.parts.retryAt = time.Now().Add(patience.Reoffer)
 }
 
 // suspectParts returns the new parts of the last rendering, and the settings that have passed before. Those
@@ -147,9 +146,9 @@ func (j *job) searchParts(ctx context.Context, seen *snapshot, failure error, te
 		return false
 	}
 	seen.rejected = trial.rejected
-	j.parts.retryAt = time.Now().Add(retryPartsAfter)
+	j.parts.retryAt = time.Now().Add(patience.Reoffer)
 	if j.searchReloads {
-		j.parts.retryAt = time.Now().Add(retryReloadAfter)
+		j.parts.retryAt = time.Now().Add(patience.ReofferReload)
 	}
 	return true
 }

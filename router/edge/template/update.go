@@ -25,7 +25,7 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 		j.searchReloads = false
 	}
 	if j.checkFails && errors.Join(errs...) == nil && len(needed(changes)) == 0 {
-		// The change was taken back. If the old files fail too, the proxy is at fault, and not that change.
+		// The catalog withholds the change, or it has ended. If the old files fail too, the proxy is at fault, and not that change.
 		refusal = j.files.check(ctx)
 		errs[0] = refusal
 	}

@@ -6,19 +6,17 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
-
-// replyWithin is how long Alive waits for the clients.
-const replyWithin = 2 * time.Second
 
 // Alive suits catalog.Config.Alive. It returns once every client has replied to the changes
 // that the catalog shows now. It fails while a client refuses a resource, whatever the cause.
 //
 // A client that leaves or stays silent is no failure. Any program of the host can be a client,
 // and one that is stuck must not make an app wait. It is not waited for again until it replies.
-func (s *Server) Alive(ctx context.Context) error { return s.alive(ctx, replyWithin) }
+func (s *Server) Alive(ctx context.Context) error { return s.alive(ctx, patience.Reply) }
 
 func (s *Server) alive(ctx context.Context, within time.Duration) error {
 	due := progress.Due(ctx, s.cfg.Catalog)

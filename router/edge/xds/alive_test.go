@@ -24,7 +24,7 @@ func withChange(t *testing.T) (*routertest.Router, *fixture, *client) {
 
 func move(r *routertest.Router, c *client, address string) {
 	r.Set("web", healthy("iad", "a", address))
-	r.Ask()() // the catalog has installed all of it
+	r.Sync() // the catalog has installed all of it
 	c.expect(endpoints, "web: 0/iad "+address+":80")
 }
 
@@ -53,11 +53,11 @@ func TestAliveWaitsForTheReplyAndFailsWhileAClientRefuses(t *testing.T) {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 		r.Set("other", healthy("iad", "a", "10.0.1.1"))
-		r.Ask()()
+		r.Sync()
 	}
 	move(r, c, "10.0.0.1")
 	if c.ask(endpoints, "web"); f.alive() != "<nil>" {
-		t.Errorf("after the change was taken back: %s", f.alive())
+		t.Errorf("without the change: %s", f.alive())
 	}
 }
 

@@ -48,7 +48,7 @@
 //
 // # As a canary
 //
-// An edge answers the router after every client has replied, or after 2 s. It reports a failure
+// An edge's check ends after every client has replied, or after 2 s. It reports a failure
 // while a client rejects a resource. It does not notice a client that hangs or exits.
 //
 // # Limits

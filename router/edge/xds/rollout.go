@@ -11,13 +11,11 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
-
-// retrySettingsAfter is the time until refused settings are tried again. The cause may be in another file.
-const retrySettingsAfter = 5 * time.Second
 
 // rollout takes one client from one plan to the next, so that no route names a cluster that it lacks:
 //
@@ -233,6 +231,6 @@ func (r *rollout) end(refusal error) {
 	r.alarms = r.next.alarms()
 	r.retry = nil
 	if refusal != nil || len(r.alarms) > 0 {
-		r.retry = time.After(retrySettingsAfter)
+		r.retry = time.After(patience.Reoffer)
 	}
 }

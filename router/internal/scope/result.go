@@ -7,8 +7,11 @@ type Result struct {
 	Died bool // the check fails because its proxy has crashed
 
 	Untested []string // the proxy has not loaded them, and would not: another proxy must try their rows
-	Refused  []string // the proxy works only because a row of theirs is kept back, so they stay on trial
+	Refused  []Topic  // the proxy works only without some row of these, so their rows stay on trial
 }
+
+// Topic is an app in one region. The empty region stands for all.
+type Topic struct{ Region, App string }
 
 type resultKey struct{}
 

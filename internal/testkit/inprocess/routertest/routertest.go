@@ -85,7 +85,8 @@ type Router struct {
 	t        testing.TB
 	scripted chan *Stream // nil unless the test plays the router
 
-	goodbyes atomic.Int32
+	goodbyes      atomic.Int32
+	confirmations atomic.Int32
 
 	mu      sync.Mutex
 	fleet   state
@@ -169,6 +170,14 @@ func (r *Router) Set(app string, machines ...Machine) {
 		s.apps = maps.Clone(s.apps)
 		s.apps[app] = &machines
 	})
+}
+
+// Sync waits until Lookup shows the messages of earlier calls. The router must have one client.
+func (r *Router) Sync() {
+	r.t.Helper()
+	want := r.confirmations.Load() + 1
+	r.change(func(s *state) { s.trials = append(slices.Clip(s.trials), &routerv1.WatchResponse{Confirm: true}) })
+	Eventually(r.t, true, func() bool { return r.confirmations.Load() >= want })
 }
 
 // Silence makes one region silent; "" ends that. Its machines stay, as stale ones.

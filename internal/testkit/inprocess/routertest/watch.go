@@ -65,6 +65,9 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 			if !open {
 				return nil
 			}
+			if req.GetConfirmation() != nil {
+				r.confirmations.Add(1)
+			}
 			if req.GetReport() != nil {
 				r.change(func(*state) { r.report = req.GetReport() })
 			}

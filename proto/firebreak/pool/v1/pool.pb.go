@@ -33,15 +33,15 @@ type WatchPoolsRequest struct {
 	// not exist. A stream follows at most 10,000. A name that the edge cannot follow comes back as a Refusal.
 	AddPools    []string `protobuf:"bytes,1,rep,name=add_pools,json=addPools,proto3" json:"add_pools,omitempty"`
 	RemovePools []string `protobuf:"bytes,2,rep,name=remove_pools,json=removePools,proto3" json:"remove_pools,omitempty"`
-	// The next four fields count only in the first message.
+	// The next three fields count only in the first message.
 	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`  // a name for the edge's log and alarms
 	Routes bool   `protobuf:"varint,4,opt,name=routes,proto3" json:"routes,omitempty"` // also follow all routes, and their pools; the edge needs pools.routes = true
 	// The proxy answers each Check. A bad change then stays in its region, and the edge withholds it. Keep the
 	// sending side open: a canary that closes it says goodbye. It should then wait for the stream's end.
-	Canary bool `protobuf:"varint,5,opt,name=canary,proto3" json:"canary,omitempty"`
-	// For a canary that adds a pool only at its first request. It also gets the pools that it does not follow,
-	// while their apps are on trial. Their names begin with "?". Load them as any other, but give them no traffic.
-	OnDemand      bool    `protobuf:"varint,7,opt,name=on_demand,json=onDemand,proto3" json:"on_demand,omitempty"`
+	//
+	// A canary also gets the pools of all apps on trial, because it may add one at its first request. It gets
+	// none while it has a fixed list: its first message has add_pools, and no later one has had any.
+	Canary        bool    `protobuf:"varint,5,opt,name=canary,proto3" json:"canary,omitempty"`
 	Answer        *Answer `protobuf:"bytes,6,opt,name=answer,proto3" json:"answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -108,13 +108,6 @@ func (x *WatchPoolsRequest) GetRoutes() bool {
 func (x *WatchPoolsRequest) GetCanary() bool {
 	if x != nil {
 		return x.Canary
-	}
-	return false
-}
-
-func (x *WatchPoolsRequest) GetOnDemand() bool {
-	if x != nil {
-		return x.OnDemand
 	}
 	return false
 }
@@ -278,7 +271,9 @@ func (x *Refusal) GetReason() string {
 // Without endpoints, answer 404 if no_machines is set, and 503 otherwise. Or wake a machine that is asleep.
 type Pool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // as you have asked for it, or as a Route or a Check names it
+	// As you have asked for it, or as a Route or a Check names it. One that begins with "?" is only for a
+	// trial: load it as any other, but give it no traffic. Its app is that name too.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Each message has the current value of these six fields.
 	App        string    `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
 	Regions    []*Region `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`                          // those with an endpoint of backup 0; empty only if the pool has no endpoints
@@ -841,14 +836,13 @@ var File_firebreak_pool_v1_pool_proto protoreflect.FileDescriptor
 
 const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfirebreak/pool/v1/pool.proto\x12\x11firebreak.pool.v1\"\xeb\x01\n" +
+	"\x1cfirebreak/pool/v1/pool.proto\x12\x11firebreak.pool.v1\"\xce\x01\n" +
 	"\x11WatchPoolsRequest\x12\x1b\n" +
 	"\tadd_pools\x18\x01 \x03(\tR\baddPools\x12!\n" +
 	"\fremove_pools\x18\x02 \x03(\tR\vremovePools\x12\x16\n" +
 	"\x06client\x18\x03 \x01(\tR\x06client\x12\x16\n" +
 	"\x06routes\x18\x04 \x01(\bR\x06routes\x12\x16\n" +
-	"\x06canary\x18\x05 \x01(\bR\x06canary\x12\x1b\n" +
-	"\ton_demand\x18\a \x01(\bR\bonDemand\x121\n" +
+	"\x06canary\x18\x05 \x01(\bR\x06canary\x121\n" +
 	"\x06answer\x18\x06 \x01(\v2\x19.firebreak.pool.v1.AnswerR\x06answer\"\x97\x02\n" +
 	"\x12WatchPoolsResponse\x12\x12\n" +
 	"\x04more\x18\x01 \x01(\bR\x04more\x12-\n" +

@@ -25,6 +25,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/listing"
@@ -32,10 +33,6 @@ import (
 
 const (
 	maxFileBytes = 1 << 20
-
-	// dropAfter is how long a file must be missing or empty before its settings end. Editors and shells
-	// remove or empty a file while they write it, and its login must hold meanwhile.
-	dropAfter = 2 * time.Second
 )
 
 var (
@@ -101,7 +98,7 @@ func (d *Dir) Read() *Set {
 		next.problems = []error{fmt.Errorf("restore the directory proxy.settings, or all routes answer 503 after a restart: %w", err)}
 	}
 	if d.set != nil && next.drops(d.set) {
-		d.dropAt = cmp.Or(d.dropAt, time.Now().Add(dropAfter))
+		d.dropAt = cmp.Or(d.dropAt, time.Now().Add(patience.SettingsGone))
 		if time.Now().Before(d.dropAt) {
 			return d.set
 		}

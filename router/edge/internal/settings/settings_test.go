@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
@@ -112,7 +113,7 @@ func TestALoginHoldsWhileItsFileIsRewritten(t *testing.T) {
 			if f := d.Read().For("a.test", ""); f == nil || f.Text != text {
 				t.Fatalf("got %+v, want %q", f, text)
 			}
-			time.Sleep(dropAfter)
+			time.Sleep(patience.SettingsGone)
 		}
 		must(t, os.Remove(path))
 		want("login")
