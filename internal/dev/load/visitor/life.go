@@ -19,7 +19,8 @@ type life struct {
 	relays   []*link.Relay
 	kill     func()        // cuts the connections to routers, and then closes killed
 	killed   chan struct{} // the process is gone
-	replaced chan struct{} // the next life begins
+	replaced chan struct{} // closed by replace
+	replace  func()        // ends the catalog, because the next life begins
 
 	hit atomic.Bool // the bug has struck
 }
@@ -27,6 +28,7 @@ type life struct {
 // newLife opens the sockets of a life. Run or kill closes them.
 func newLife(ctx context.Context, cfg ProgramConfig) (_ *life, err error) {
 	l := &life{killed: make(chan struct{}), replaced: make(chan struct{})}
+	l.replace = sync.OnceFunc(func() { close(l.replaced) })
 	l.kill = sync.OnceFunc(func() {
 		for _, r := range l.relays {
 			r.Close()
@@ -74,6 +76,8 @@ func (l *life) run(ctx context.Context) error {
 			select {
 			case <-changed:
 			case <-l.replaced:
+				return
+			case <-ctx.Done():
 				return
 			}
 		}

@@ -129,7 +129,7 @@ func (p *Program) Restart(ctx context.Context) error {
 	}
 	old := p.life.Load()
 	old.kill()
-	close(old.replaced)
+	old.replace()
 	apps := old.client.Apps()
 	for _, app := range apps {
 		l.sees.Watch(app)
@@ -138,6 +138,7 @@ func (p *Program) Restart(ctx context.Context) error {
 	select {
 	case p.next <- l:
 	case <-ctx.Done():
+		p.life.Store(old)
 		l.kill()
 		return fmt.Errorf("restart %s: %w", p.Name(), ctx.Err())
 	}
