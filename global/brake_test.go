@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
-	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/brake"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
-	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/brake"
 )
 
 // stay is the time during which an app is in a region. `end` is zero if it stays.

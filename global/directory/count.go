@@ -6,7 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
-	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/brake"
 )
 
 const minute = 60 * 1000 // minute is a minute in milliseconds.

@@ -6,12 +6,12 @@
 //	claim       which of the rows that workers published for one machine count
 //	trait       the part of a machine's metadata that Firebreak uses, such as its weight and tags
 //	evidence    whether a machine is still at its address
+//	patience    the times that decide where traffic goes
 //	endpoint    which machines of an app get traffic, and in which order
 //	home        checks a proxy's home region, failover list and locality
 //	route       which app a URL leads to
 //	app         an app's health and history, and the list of all apps
-//	appreport   what a region reports to the global nodes
-//	brake       when the global nodes hold a mass removal of apps
+//	appreport   what a region reports to the global nodes, and their brake on a mass removal of apps
 //	coverage    how each region contributed to an answer
 //	alarm       what is wrong with a fleet, and what an operator should do
 //	certexpiry  whether a certificate needs attention

@@ -9,6 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
 )
 
 func TestAnyRegionNodeMayBeAGateway(t *testing.T) {
@@ -97,6 +98,20 @@ func TestACertificateWithoutTheAdvertisedHostIsTold(t *testing.T) {
 		notes, err := config.CheckOnHost(f)
 		if err != nil || len(notes) != want || want > 0 && !strings.Contains(notes[0], "--host 192.0.2.1") {
 			t.Errorf("certificate of %s: notes %q, %v", host, notes, err)
+		}
+	}
+}
+
+func TestAnEdgesHomeMustMatchItsCertificate(t *testing.T) {
+	files := certtest.New(t, "acme").EdgeFiles("e1", identity.Home{Certified: true, Region: "iad"})
+	for home, refused := range map[string]bool{"iad": false, "": false, "ams": true} {
+		f := &config.Edge{Home: home}
+		c := f.Shared()
+		c.Fleet, c.Node = "acme", "e1"
+		c.TLS.Cert, c.TLS.Key, c.TLS.CA = files.Cert, files.Key, files.CA
+		_, err := config.CheckOnHost(f)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "is for the home iad") {
+			t.Errorf("home %q: %v", home, err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
@@ -23,7 +24,8 @@ func (s *scene) proxy(name string, alive func(context.Context, *catalog.Client) 
 	var c *catalog.Client
 	c, err := catalog.New(catalog.Config{
 		Routers: []string{s.router}, Cert: files.Cert, Key: files.Key, CA: files.CA, Home: s.region, AliveWithin: time.Second,
-		Alive: func(ctx context.Context) error { return alive(ctx, c) },
+		Alive:  func(ctx context.Context) error { return alive(ctx, c) },
+		OnHang: func() {}, // or else the test would exit
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -55,7 +57,7 @@ func (s *scene) serving() *host {
 }
 
 func proxiesHangAndRestart(s *scene) {
-	s.serving()
+	w := s.one() // without a machine, which the proxies would blame
 	stop1 := s.proxy("hung-p1", hangs)
 	stop2 := s.proxy("hung-p2", hangs)
 	s.printsLine(`Proxy hangs: hung-p1 and hung-p2 \(critical`, "status")
@@ -63,6 +65,7 @@ func proxiesHangAndRestart(s *scene) {
 	s.printsLine(`edge +hung +hung-p1, hung-p2 +not ready`, "status")
 	s.printsLine(`hung-p1 .* unready`, "host", "list")
 	s.printsLine(`hung-p1 +late +1 `, "canary", "list")
+	w.does("publish hung-m --app hung --address 10.0.0.1")
 	s.printsLine(`(?s)are ready for traffic from edge hung-p1; the check of hung-p1 hangs.*Proxy hangs`, "explain", "hung", "--edge", "hung-p1")
 
 	stop1()
@@ -75,22 +78,15 @@ func proxiesHangAndRestart(s *scene) {
 
 func proxyFailsUntilAWithdrawal(s *scene) {
 	w := s.serving()
-	hasMachine := func(c *catalog.Client) bool {
-		view, _ := c.Lookup("failing")
-		return len(view.Endpoints) > 0
-	}
-	// Without a check, this proxy has only what has passed. The router would take a machine on trial back.
-	files := s.Files(identity.ID{Fleet: "acme", Role: identity.Client, Name: "failing-p0"})
-	passed, err := catalog.New(catalog.Config{Routers: []string{s.router}, Cert: files.Cert, Key: files.Key, CA: files.CA})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	passed.Watch("failing")
-	s.Go(passed.Run)
-	eventually(s.t, "the machine has passed", func() bool { return hasMachine(passed) })
-
+	// The check has never passed. Otherwise the proxy would withhold the machine, and recover by itself.
+	var hadMachine atomic.Bool
 	s.proxy("failing-p1", func(_ context.Context, c *catalog.Client) error {
-		if hasMachine(c) {
+		view, _ := c.Lookup("failing")
+		hasMachine := len(view.Endpoints) > 0
+		if hasMachine {
+			hadMachine.Store(true)
+		}
+		if hasMachine || !hadMachine.Load() {
 			return errors.New("the request timed out")
 		}
 		return nil

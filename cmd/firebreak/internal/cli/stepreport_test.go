@@ -10,10 +10,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/brake"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -86,9 +87,10 @@ func regionGainsApps(s *scene) {
 }
 
 // poison starts three proxies whose check fails on bad machines of the region's app,
-// and publishes n bad machines at once.
-func (s *scene) poison(n int) *host {
-	w := s.one()
+// and publishes n bad machines at once. After cure, the checks pass.
+func (s *scene) poison(n int) (w *host, cure func()) {
+	var cured atomic.Bool
+	w = s.one()
 	w.does("publish " + s.region + "-good --app " + s.region + " --address 10.0.0.1")
 	s.polls([]string{"explain", s.region}, func(o outcome) bool { return strings.Contains(o.out, s.region+"-good") })
 	var proxies []*catalog.Client
@@ -98,7 +100,7 @@ func (s *scene) poison(n int) *host {
 		c, err := catalog.New(catalog.Config{
 			Routers: []string{s.router}, Cert: files.Cert, Key: files.Key, CA: files.CA, AliveWithin: time.Second,
 			Alive: func(context.Context) error {
-				if view, _ := c.Lookup(s.region); slices.ContainsFunc(view.Endpoints, func(e catalog.Endpoint) bool { return e.Machine != s.region+"-good" }) {
+				if view, _ := c.Lookup(s.region); !cured.Load() && slices.ContainsFunc(view.Endpoints, func(e catalog.Endpoint) bool { return e.Machine != s.region+"-good" }) {
 					return errors.New("a bad machine")
 				}
 				return nil
@@ -120,7 +122,7 @@ func (s *scene) poison(n int) *host {
 	ready := regexp.MustCompile(s.region + `-proxy\d +ready`)
 	s.polls([]string{"canary", "list"}, func(o outcome) bool { return len(ready.FindAllString(o.out, -1)) == 3 })
 	w.does("publish -f " + s.machines(n, `{"id":"`+s.region+`-bad#","app":"`+s.region+`","state":"started","addresses":["10.0.1.#"]}`))
-	return w
+	return w, func() { cured.Store(true) }
 }
 
 func heldMachineIsDenied(s *scene) {
@@ -135,12 +137,15 @@ func heldMachineIsDenied(s *scene) {
 }
 
 func heldMachineIsReleased(s *scene) {
-	s.poison(1)
-	s.shows(alarm.MachineHeld).run(2, "released").ends()
+	_, cure := s.poison(1)
+	t := s.shows(alarm.MachineHeld).run(2, "released")
+	s.me.acts(says("release-bad0"), "watch", s.region, "--once", "--router", s.router) // it has passed, although no proxy has survived it
+	cure()
+	t.ends()
 }
 
 func severalMachinesAreHeld(s *scene) {
-	w := s.poison(2)
+	w, _ := s.poison(2)
 	s.shows(alarm.AppChangesWait, "explain", s.region)
 	w.does("publish several-bad0 --app several --address 10.0.2.1") // the first try may have had only this one; the next has both
 	s.shows(alarm.MachinesHeld).tryPrints(1, "several-bad1")

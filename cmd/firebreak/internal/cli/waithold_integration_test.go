@@ -33,9 +33,9 @@ func TestWaitAndExplainNameTheHoldOfAMachine(t *testing.T) {
 	me.sees(func(o outcome) bool { return strings.Count(o.out, " ready ") == 3 }, "canary", "list")
 
 	w.says("publish bad --app web --address 192.0.2.2 --port http=80", 0)
-	waitEnds("bad", exit.Failed, "holds back changes of web")
+	waitEnds("bad", exit.Failed, "has not passed its check with bad")
 	me.sees(says("1 of 2 machines of web", "from edge e3; 1 held back", "held back: its latest change"), "explain", "web", "--edge", "e3")
 	me.acts(ok, "canary", "deny", "iad/iad-1")
 	me.sees(says("held back: an operator denied"), "explain", "web", "--edge", "e3")
-	waitEnds("bad", exit.Failed, "holds back changes of web")
+	waitEnds("bad", exit.Failed, "has not passed its check with bad")
 }

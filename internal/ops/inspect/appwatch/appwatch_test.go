@@ -3,6 +3,7 @@ package appwatch_test
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc/codes"
@@ -16,24 +17,23 @@ import (
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// restarting is a router that fails after one machine. It ends the snapshot of a watch that resumes.
+// restarting is a router that fails after machine m1. The next watch gets a whole list, with m2 alone.
 type restarting struct {
 	routerpb.UnimplementedRouterServiceServer
-	positions chan string // from which it was asked
+	watches atomic.Int32
 }
 
 func (r *restarting) Watch(s routerpb.RouterService_WatchServer) error {
-	hello, err := s.Recv()
-	if err != nil {
-		return err
-	}
-	at := string(hello.GetHello().GetPosition())
-	r.positions <- at
-	if at == "" {
-		one := &routerpb.WatchResponse_Machine{Machine: &regionpb.Machine{Worker: "w1", Id: "m1"}}
-		if err := s.Send(&routerpb.WatchResponse{Region: "iad", Position: []byte("p1"), Event: one}); err != nil {
+	n := r.watches.Add(1)
+	for _, m := range []*routerpb.WatchResponse{
+		{Region: "iad", Event: &routerpb.WatchResponse_Reset_{Reset_: &routerpb.RegionReset{}}},
+		{Region: "iad", Event: &routerpb.WatchResponse_Machine{Machine: &regionpb.Machine{Worker: "w1", Id: fmt.Sprint("m", n)}}},
+	} {
+		if err := s.Send(m); err != nil {
 			return err
 		}
+	}
+	if n == 1 {
 		return status.Error(codes.Unavailable, "restarting")
 	}
 	end := &routerpb.WatchResponse_AppSynced{AppSynced: &routerpb.AppSynced{Complete: true}}
@@ -44,9 +44,9 @@ func (r *restarting) Watch(s routerpb.RouterService_WatchServer) error {
 	return s.Context().Err()
 }
 
-func TestAWatchGoesOnWhereItStopped(t *testing.T) {
+func TestAWatchGoesOnWithAWholeList(t *testing.T) {
 	t.Parallel()
-	f, r := fleettest.New(t), &restarting{positions: make(chan string, 8)}
+	f, r := fleettest.New(t), &restarting{}
 	c := f.Client(identity.Client, client.Settings{Router: []string{f.ServeRouter(r)}})
 	var got []string
 	err := appwatch.App(t.Context(), c, appwatch.Config{
@@ -57,10 +57,7 @@ func TestAWatchGoesOnWhereItStopped(t *testing.T) {
 			return nil
 		},
 	})
-	if err != nil || !slices.Equal(got, []string{"machine 0", "lost", "app_synced 1"}) {
+	if err != nil || !slices.Equal(got, []string{"reset 0", "machine 0", "lost", "reset 0", "machine 0", "app_synced 1"}) {
 		t.Fatalf("%q, %v", got, err)
-	}
-	if first, second := <-r.positions, <-r.positions; first != "" || second != "p1" {
-		t.Errorf("asked from %q, then from %q", first, second)
 	}
 }

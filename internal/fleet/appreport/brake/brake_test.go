@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/brake"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
