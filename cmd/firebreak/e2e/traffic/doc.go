@@ -6,6 +6,7 @@
 //	routes     all five proxies serve routes alike
 //	sources    the worker daemon follows each real source while machines start and fail
 //	homefirst  an accident outside a region does not hurt that region's proxies
+//	deadlock   a row that hangs proxies stays in its region, whose proxies recover
 //	wrongapp   no request reaches the wrong app, although addresses and ports are reused
 //	spot       a region works as an autoscaling group, whose hosts come and go
 package traffic

@@ -13,12 +13,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -55,20 +57,23 @@ func pastes(t *testing.T, printed, line string) string {
 	return succeeds(t, strings.Fields(line)[1:]...)
 }
 
-// proxies are catalogs of one app whose check hangs on the machine APP-bad.
+// proxies are catalogs of one app whose check hangs on the machine APP-bad, until they withhold it.
 type proxies struct {
 	app string
 	all []*catalog.Client
+
+	deaths atomic.Int64 // of all of them
+	fixed  atomic.Bool  // the machine no longer hangs them
 }
 
 // startProxies starts three proxies at each router, each with a certificate of its own.
-func startProxies(t *testing.T, dir string, d devfile.Dev, app string) proxies {
+func startProxies(t *testing.T, dir string, d devfile.Dev, app string) *proxies {
 	t.Helper()
 	ca, err := identity.LoadAuthority(filepath.Join(dir, "ca"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := proxies{app: app}
+	p := &proxies{app: app}
 	for i, router := range slices.Repeat(d.Of("router"), 3) {
 		cert, key, err := ca.Issue(identity.ID{Fleet: d.Fleet, Role: identity.Client, Name: fmt.Sprintf("%s-proxy-%d", app, i)}, nil, 30*24*time.Hour)
 		if err != nil {
@@ -81,9 +86,10 @@ func startProxies(t *testing.T, dir string, d devfile.Dev, app string) proxies {
 		var c *catalog.Client
 		c, err = catalog.New(catalog.Config{
 			Routers: []string{router.GRPC}, Cert: file, Key: file, CA: d.Operator.CA, AliveWithin: time.Second,
+			OnHang: func() { p.deaths.Add(1) },
 			Alive: func(ctx context.Context) error {
-				if knows(c, app, app+"-bad") {
-					<-ctx.Done()
+				for !p.fixed.Load() && knows(c, app, app+"-bad") && ctx.Err() == nil {
+					_ = backoff.Wait(ctx, 50*time.Millisecond) // the loop sees the end
 				}
 				return ctx.Err()
 			},
@@ -106,7 +112,7 @@ func knows(c *catalog.Client, app, machine string) bool {
 }
 
 // with counts the proxies that have the machine APP-name, and not APP-without.
-func (p proxies) with(name, without string) (n int) {
+func (p *proxies) with(name, without string) (n int) {
 	for _, c := range p.all {
 		if knows(c, p.app, p.app+"-"+name) && !knows(c, p.app, p.app+"-"+without) {
 			n++
@@ -116,7 +122,7 @@ func (p proxies) with(name, without string) (n int) {
 }
 
 // await waits until at least n proxies have a machine, and not another.
-func (p proxies) await(t *testing.T, n int, name, without string) {
+func (p *proxies) await(t *testing.T, n int, name, without string) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("%d proxies have machine %s", n, name), func() (string, bool) {
 		got := p.with(name, without)
@@ -162,7 +168,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		}
 	}
 	// poison makes an app wait at both routers.
-	poison := func(app, worker string) proxies {
+	poison := func(app, worker string) *proxies {
 		p := startProxies(t, f.dir, d, app)
 		publish(t, app, "good", worker)
 		p.await(t, 6, "good", "")
@@ -172,13 +178,17 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		return p
 	}
 	shop, blog := poison("shop", "iad/iad-1"), poison("blog", "iad/iad-2")
+	eventually(t, "each row has killed one proxy of each router twice", func() (string, bool) {
+		return fmt.Sprint(shop.deaths.Load(), blog.deaths.Load()), shop.deaths.Load() == 4 && blog.deaths.Load() == 4
+	})
 	holdsAre(t, d, 2)
-	if n := max(shop.with("bad", ""), blog.with("bad", "")); n > 4 {
-		t.Errorf("%d proxies of two routers have the bad row", n)
+	if n := shop.with("bad", "") + blog.with("bad", ""); n > 0 {
+		t.Errorf("%d proxies have a bad row", n)
 	}
 	status := prints(t, 4, "firebreak canary deny iad/", "status")
 
 	t.Run("release", func(t *testing.T) {
+		blog.fixed.Store(true)
 		if out := pastes(t, status, "firebreak canary release iad/iad-2"); strings.Count(out, `released machine "blog-bad"`) != 2 {
 			t.Errorf("want both routers:\n%s", out)
 		}
@@ -190,22 +200,18 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		})
 	})
 	t.Run("deny", func(t *testing.T) {
-		p := shop
 		publish(t, "shop", "next", "iad/iad-1")
+		shop.await(t, 6, "next", "bad")                                // it has survived at the proxies that withhold the other
 		eventually(t, "events names the hold", func() (string, bool) { // how often depends on when the routers compared their holds
 			out, _ := command(t.Context(), "events")
 			return out, regexp.MustCompile(`! .*shop-bad`).MatchString(out)
 		})
 		prints(t, 1, `Changes to app shop in region iad are held back, because .*shop-bad.*\n.*firebreak canary list`, "explain", "shop")
-		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop") // the newest rows, though they are held
+		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop")
 		t.Run("page", func(t *testing.T) { openBrowser(t).showsHold(f.url) })
-		if n := p.with("next", "bad"); n > 0 {
-			t.Errorf("%d working proxies got a change of the app that waits", n)
-		}
 		if out := pastes(t, status, "firebreak canary deny iad/iad-1"); strings.Count(out, `denied machine "shop-bad"`) != 2 {
 			t.Errorf("want both routers:\n%s", out)
 		}
-		p.await(t, 2, "next", "bad")
 		holdsAre(t, d, 0)
 		prints(t, 0, "firebreak canary", "status")
 		prints(t, 2, "shop-bad +shop +denied +machine", "canary", "list")

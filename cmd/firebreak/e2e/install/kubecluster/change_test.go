@@ -76,7 +76,7 @@ func (s *site) changeAtRandom(seed uint64) {
 			kinds[kind]++
 			done++
 		}
-		if done%10 == 0 { // each change would wait for a reload of the canary
+		if done%10 == 0 { // each change would wait for its trial
 			s.awaitPools(abroad, ready, changeWithin)
 		}
 	}

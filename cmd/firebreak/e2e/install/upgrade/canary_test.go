@@ -4,111 +4,101 @@ package upgrade
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// checkScript is the check of a template. It notes each bad machine in the file "tried", and refuses
-// it. It hangs while the directory $3 has a file with that machine's name.
+// checkScript is the check of a template. It notes each bad machine in the file "tried", and refuses it.
 const checkScript = `bad=$(grep -o '^bad-[0-9]*' "$1") || exit 0
 echo "$bad" >> "$2/tried"
-while test -e "$3/$bad"; do sleep 0.1; done
 exit 1
 `
 
-// heldFor outlasts the second after which an edge applies a change without a verdict, and its rendering.
-const heldFor = 2 * time.Second
-
-func TestNodesRoutersAndEdgesOfBothReleasesKeepTheirCanaries(t *testing.T) {
+// Protection may lapse while routers, nodes and edges differ. But every deploy must arrive.
+func TestEdgesOfBothReleasesGetEveryDeployAndThenHaveABorder(t *testing.T) {
 	previous, this := releases(t)
 	t.Run("the router first", func(t *testing.T) {
 		f := startWithEdges(t, previous, this)
-		f.awaitCanaries()
-		bad := f.hold(fails)
+		bad := f.hold(previous)
 		harness.AwaitText(t, bad, func() string {
 			holds, _ := os.ReadFile(filepath.Join(f.DB(f.router), "holds.json")) // the next try may work
 			return string(holds)
 		})
 		f.replaceRouter(this, func() { f.withdraw(bad) })
-		f.play(fails, hangs)
-	})
-	t.Run("the nodes first", func(t *testing.T) {
-		f := startWithEdges(t, previous, this)
+		f.addEdges(this)
+		f.deploy(f.all())
 		f.restart(this, f.w1, f.w2, f.global)
-		f.play(fails, hangs)
+		f.showBorder()
+	})
+	t.Run("the edges and nodes first", func(t *testing.T) {
+		f := startWithEdges(t, previous, this)
+		f.addEdges(this)
+		f.deploy(f.all())
+		f.restart(this, f.w1, f.w2, f.global)
+		f.deploy(f.all())
+		f.replaceRouter(this, func() {})
+		f.showBorder()
 	})
 }
-
-// harm is what a bad machine does to the check of an edge.
-type harm string
-
-const (
-	fails harm = "fails"
-	hangs harm = "hangs"
-)
 
 // fronted is a fleet with three edges of each release. All machines run in iad.
 type fronted struct {
 	*mixed
 	cli      release
-	canaries []edge // at home in iad
-	others   []edge // at home in iad, without a check
+	atHome   []edge // in iad: one with a check, and one without
 	foreign  []edge // at home in ams
-	hanging  string // the last argument of checkScript
 	machines int    // published so far
 	deployed string // the machine of the app web
 }
 
+// startWithEdges starts a fleet and edges of the previous release.
 func startWithEdges(t *testing.T, previous, this release) *fronted {
-	f := &fronted{mixed: start(t, previous, "ams"), cli: this, hanging: t.TempDir()}
+	f := &fronted{mixed: start(t, previous, "ams"), cli: this}
 	f.deployed = f.publish("good", "web")
-	script := write(t, "check", checkScript)
-	for _, r := range []release{previous, this} {
-		config := func(kind, home string) realproxy.Config {
-			return realproxy.Config{Name: r.name + "-" + kind, Home: home, Dir: t.TempDir()}
-		}
-		withCheck := func(cfg realproxy.Config) edge {
-			return f.startEdge(r, cfg, fmt.Sprintf("sh %s {} %s %s", script, cfg.Dir, f.hanging))
-		}
-		f.canaries = append(f.canaries, withCheck(config("canary", "iad")))
-		f.others = append(f.others, f.startEdge(r, config("other", "iad"), ""))
-		f.foreign = append(f.foreign, withCheck(config("foreign", "ams")))
-	}
+	f.addEdges(previous)
 	return f
 }
 
-func (f *fronted) atHome() []edge { return slices.Concat(f.canaries, f.others) }
-
-func (f *fronted) all() []edge { return slices.Concat(f.atHome(), f.foreign) }
-
-// play deploys, and then publishes and withdraws a bad machine for each harm.
-func (f *fronted) play(harms ...harm) {
-	f.awaitCanaries()
-	f.deploy(f.all())
-	for _, h := range harms {
-		bad := f.hold(h)
-		f.withdraw(bad)
-		f.check(os.RemoveAll(filepath.Join(f.hanging, bad)))
-		f.awaitCanaries()
+func (f *fronted) addEdges(r release) {
+	script := write(f.t, "check", checkScript)
+	config := func(kind, home string) realproxy.Config {
+		return realproxy.Config{Name: r.name + "-" + kind, Home: home, Dir: f.t.TempDir()}
 	}
+	withCheck := func(cfg realproxy.Config) edge {
+		return f.startEdge(r, cfg, fmt.Sprintf("sh %s {} %s", script, cfg.Dir))
+	}
+	f.atHome = append(f.atHome, withCheck(config("canary", "iad")), f.startEdge(r, config("other", "iad"), ""))
+	f.foreign = append(f.foreign, withCheck(config("foreign", "ams")))
+}
+
+func (f *fronted) all() []edge { return slices.Concat(f.atHome, f.foreign) }
+
+// showBorder expects that a bad machine stays in iad, while another app deploys.
+func (f *fronted) showBorder() {
+	f.deploy(f.all())
+	bad := f.hold(f.cli)
+	f.deploy(f.all()[1:]) // the first is the canary of the previous release, whose file a refused row freezes
+	for _, e := range f.foreign {
+		if strings.Contains(e.read("tried")+e.read("list"), bad) {
+			f.t.Errorf("%s has got %s", e.name, bad)
+		}
+	}
+	f.withdraw(bad)
+	f.deploy(f.all())
 }
 
 // replaceRouter restarts the router with a release. Meanwhile, a deploy must reach the edges at home.
 func (f *fronted) replaceRouter(r release, meanwhile func()) {
 	f.check(f.Stop(f.t.Context(), f.router))
 	meanwhile()
-	f.deploy(f.atHome())
+	f.deploy(f.atHome)
 	f.Install(r.firebreak, f.router)
 	f.check(f.Start(f.t.Context(), f.router))
 	f.check(f.WaitReady(f.t.Context(), f.router))
@@ -141,75 +131,29 @@ func (f *fronted) deploy(edges []edge) {
 	}
 }
 
-// hold publishes a bad machine, and returns its id once the router has held it for a while. Only the
-// canaries at home may have got it. Its app is new, because a router remembers the trials of an app.
-func (f *fronted) hold(h harm) (bad string) {
-	app := fmt.Sprint(h, "-", f.machines)
+// hold publishes a bad machine of a new app, once the canary of a release works. It returns the id when the
+// router holds it.
+func (f *fronted) hold(r release) (bad string) {
+	f.awaitRouter("the canary works", func(list *routerv1.ListCanariesResponse) bool {
+		return slices.ContainsFunc(list.GetCanaries(), func(c *routerv1.Canary) bool {
+			return c.GetName() == r.name+"-canary" && c.GetChecks() && c.GetState() == "ready"
+		})
+	})
+	app := fmt.Sprint("app-", f.machines)
 	lists(f.t, f.publish("good", app), f.all()...)
-	if h == hangs {
-		f.check(os.WriteFile(filepath.Join(f.hanging, fmt.Sprintf("bad-%02d", f.machines+1)), nil, 0o600))
-	}
 	bad = f.publish("bad", app)
-	f.awaitHold(bad)
-	f.check(backoff.Wait(f.t.Context(), heldFor))
-	hold := f.awaitHold(bad)
-	f.t.Logf("%s %s, and is held after %q", bad, h, hold.GetProxies())
-	for _, e := range f.all() {
-		got := strings.Contains(e.read("tried")+e.read("list"), bad)
-		isCanary := slices.Contains(f.canaries, e)
-		if got != slices.Contains(hold.GetProxies(), e.name) || got && !isCanary || !got && isCanary && h == fails {
-			f.t.Errorf("%s has got %s, which %s: %v; the hold names %q", e.name, bad, h, got, hold.GetProxies())
-		}
-	}
+	f.awaitRouter("the router holds "+bad, func(list *routerv1.ListCanariesResponse) bool {
+		return slices.ContainsFunc(list.GetHolds(), func(h *routerv1.Hold) bool { return h.GetMachine() == bad })
+	})
 	return bad
 }
 
-func (f *fronted) awaitHold(machine string) (hold *routerv1.Hold) {
-	harness.Await(f.t, "the router holds "+machine, func() error {
-		list := f.listCanaries()
-		i := slices.IndexFunc(list.GetHolds(), func(h *routerv1.Hold) bool { return h.GetMachine() == machine })
-		if i < 0 {
-			return fmt.Errorf("it says %v", list)
+func (f *fronted) awaitRouter(what string, holds func(*routerv1.ListCanariesResponse) bool) {
+	harness.Await(f.t, what, func() error {
+		list, err := f.Router(f.router).ListCanaries(f.t.Context(), &routerv1.ListCanariesRequest{})
+		if err == nil && !holds(list) {
+			err = fmt.Errorf("the router says %v", list)
 		}
-		hold = list.GetHolds()[i]
-		return nil
+		return err
 	})
-	return hold
-}
-
-func (f *fronted) listCanaries() *routerv1.ListCanariesResponse {
-	list, _ := f.Router(f.router).ListCanaries(f.t.Context(), &routerv1.ListCanariesRequest{}) // callers try again
-	return list
-}
-
-// awaitCanaries waits until nothing is held, each edge with a check is a canary, and each edge at home
-// listens to the router.
-func (f *fronted) awaitCanaries() {
-	harness.Await(f.t, "all canaries work", func() error {
-		list := f.listCanaries()
-		working := 0
-		for _, c := range list.GetCanaries() {
-			if c.GetChecks() && c.GetState() == "ready" {
-				working++
-			}
-		}
-		if working != len(f.canaries)+len(f.foreign) || len(list.GetHolds()) > 0 {
-			return fmt.Errorf("the router says %v", list)
-		}
-		return nil
-	})
-	for _, e := range f.atHome() {
-		harness.AwaitText(f.t, `(?m)^firebreak_catalog_direct(\{.*\})? 0`, e.metrics)
-	}
-}
-
-// metrics returns the edge's metrics, or why it cannot.
-func (e edge) metrics() string {
-	resp, err := http.Get("http://" + e.Admin + "/metrics")
-	if err != nil {
-		return err.Error()
-	}
-	defer resp.Body.Close()
-	text, _ := io.ReadAll(resp.Body) // callers try again
-	return string(text)
 }

@@ -30,10 +30,7 @@ type accident struct {
 // effect waits for proof that an accident has happened, and describes it.
 type effect func() string
 
-const (
-	manyNewApps  = "many new apps"
-	routerIsLost = "the router's host is lost"
-)
+const manyNewApps = "many new apps"
 
 // The outages come last.
 var accidents = []accident{
@@ -56,7 +53,7 @@ var accidents = []accident{
 	{manyNewApps, manyApps},
 	{"a is dead", deadRegion},
 	{"a new edge while a is dead", newEdge},
-	{routerIsLost, lostRouter},
+	{"the router's host is lost", lostRouter},
 }
 
 // closed is a port on which no host listens. So are the 2,000 after it.
@@ -356,7 +353,7 @@ func newEdge(w *world) effect {
 	w.cut("a")
 	return func() string {
 		w.awaitSilence()
-		// They end before the next deploy. With a second edge, each deploy also waits for a canary.
+		// They end before the next deploy.
 		w.subtest("new proxies", func(w *world) {
 			_, fronts := w.addHomeProxies("2")
 			tr := w.startTraffic(fronts, "web", "api")

@@ -1,4 +1,4 @@
-//go:build alone
+//go:build integration
 
 package homefirst
 
@@ -7,13 +7,15 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"syscall"
-	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 	"github.com/firebreak-dev/firebreak/internal/testkit/wan"
@@ -30,30 +32,20 @@ type condition struct {
 
 // The last condition does not end.
 var conditions = []condition{
-	{"the global node is paused", frozen("global"), maxExtraDelay},
-	{"cut off from the home's nodes", cutFromNodes, maxExtraDelay},
-	{"frozen", frozen("global", "router"), maxExtraDelay},
-	{"gone", gone, maxExtraDelay},
-	{"a full link", fullLink, maxExtraDelay},
-	{"30 percent loss", lossyLink, maxExtraDelay},
-	{"the nodes' port is closed to Envoy's edge", closedNodePort, maxExtraDelay + nodeSilence},
-	{"b is drained and a loses power", drainedAndAlone, maxExtraDelay},
+	{"the global node is paused", frozen("global"), maxDeployDelay},
+	{"cut off from the home's nodes", cutFromNodes, maxDeployDelay},
+	{"frozen", frozen("global", "router"), maxDeployDelay},
+	{"gone", gone, maxDeployDelay},
+	{"its control file denies the app", deniedApp, maxDeployDelay},
+	{"its packets are dropped, and b waits for each deploy", waitsWithoutRouter, maxDeployDelay},
+	{"a full link", fullLink, maxDeployDelay},
+	{"30 percent loss", lossyLink, maxDeployDelay},
+	{"the nodes' port is closed to Envoy's edge", closedNodePort, maxDeployDelay + nodeSilence + patience.Node},
+	{"b is drained and a loses power", drainedAndAlone, maxDeployDelay},
 }
 
 // nodeSilence is how long a proxy may take to notice that its node no longer answers.
 const nodeSilence = 2 * time.Second
-
-func TestADistantRouterThatFailsHardlyDelaysDeploys(t *testing.T) {
-	d := newDistant(t)
-	defer func() { t.Log("the slowest deploy / new app, in seconds:\n" + d.table()) }()
-	d.measureGoodDay()
-	for _, c := range conditions {
-		d.subtest(c.name, func(w *world) {
-			d.awaitVerdicts(w)
-			d.measure(w, c)
-		})
-	}
-}
 
 func twice(deploy func()) {
 	deploy()
@@ -75,6 +67,44 @@ func gone(w *world, d *distant, deploy func()) {
 	w.Operator.Kill("router", "global")
 	twice(deploy)
 	w.Operator.Start(d.t, "global", "router")
+}
+
+func deniedApp(w *world, _ *distant, deploy func()) {
+	control := w.Operator.Write(w.t, "router-control.toml", fmt.Sprintf("deny_app = [%q]\n", edgeApp))
+	w.t.Cleanup(func() { harness.Check(w.t, os.Remove(control)) })
+	harness.AwaitCommands(w.t, "the router has read its control file", func() error {
+		if r := w.Operator.Try(w.t, "status"); !strings.Contains(r.Out, "deny_app") {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	twice(deploy)
+}
+
+// maxWaitDelay is what a router that does not answer may add to firebreak wait: about a second.
+const maxWaitDelay = 2 * time.Second
+
+// waitsWithoutRouter waits for changes that the proxies have, so it times only the search for the edges.
+func waitsWithoutRouter(w *world, d *distant, deploy func()) {
+	deployAndWait := func() map[string]time.Duration {
+		old := d.current
+		deploy()
+		took := map[string]time.Duration{}
+		for goal, m := range map[string]*machine{"--served": d.current, "--gone": old} {
+			began := time.Now()
+			m.host.Run(w.t, "wait", goal, m.row.Id, "--socket", m.host.Socket())
+			took[goal] = time.Since(began)
+		}
+		return took
+	}
+	usual := deployAndWait()
+	w.impair(wan.Fault{Loss: 1})
+	for goal, took := range deployAndWait() {
+		w.t.Logf("wait %s took %v, and usually %v", goal, took, usual[goal])
+		if took > usual[goal]+maxWaitDelay {
+			w.t.Errorf("want at most %v more", maxWaitDelay)
+		}
+	}
 }
 
 // impair gives a's uplink a fault, which must have dropped a packet when the subtest ends.

@@ -1,4 +1,4 @@
-//go:build alone
+//go:build integration
 
 package homefirst
 
@@ -13,13 +13,14 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 const (
 	distantRoundTrip = 150 * time.Millisecond
-	maxDeploys       = 60 // Transport watches so many new apps by name
+	maxDeploys       = 80 // Transport watches so many new apps by name
 )
 
 // Each of these proxies has an edge of its own. With Transport, b has three canaries.
@@ -43,8 +44,8 @@ type delays struct {
 
 func newAppName(n int) string { return fmt.Sprint("new-", n) }
 
-func newDistant(t *testing.T) *distant {
-	w := newSites(t, distantRoundTrip, "a", "b")
+func newDistant(t *testing.T, roundTrip time.Duration) *distant {
+	w := newSites(t, roundTrip, "a", "b")
 	w.long = true
 	d := &distant{world: w}
 	w.addHost("a", "global-1").Init(t)
@@ -76,17 +77,16 @@ func newDistant(t *testing.T) *distant {
 	return d
 }
 
-// awaitVerdicts waits until the router has approved all that the edges serve. So each condition
-// begins with a router that the proxies wait for.
-func (d *distant) awaitVerdicts(during *world) {
+// awaitRouter waits until the edges hear the router, so that each condition begins with one that works.
+func (d *distant) awaitRouter(during *world) {
 	for _, e := range d.edges {
 		during.awaitMetric(e, `firebreak_catalog_direct 0`)
 	}
 }
 
 // deploy replaces the machine of edgeApp, and publishes a new app. Like a deploy tool, it stops the
-// old machine after a fixed time, which is the limit for the slowest proxy.
-func (d *distant) deploy(during *world) (took delays) {
+// old machine after a fixed time, which is the limit for the slowest proxy. Then another app takes its port.
+func (d *distant) deploy(during *world, limit time.Duration) (took delays) {
 	old := d.current
 	h := old.host
 	d.current = d.newMachine(h, edgeApp)
@@ -96,7 +96,7 @@ func (d *distant) deploy(during *world) (took delays) {
 	began := time.Now()
 	harness.Check(during.t, h.update(d.current.row, first.row))
 	harness.Check(during.t, h.withdraw(regionv1.EndWhy_END_WHY_DESTROYED, old.row))
-	grace := maxExtraDelay + slices.Max(d.goodDay.deploy)
+	grace := limit + slices.Max(d.goodDay.deploy)
 	stopped := make(chan error, 1)
 	time.AfterFunc(grace-time.Since(began), func() { stopped <- old.server.Close() })
 
@@ -108,14 +108,24 @@ func (d *distant) deploy(during *world) (took delays) {
 	}
 	probes.Wait()
 	harness.Check(during.t, <-stopped)
+	d.newMachineAt(h, "billing", h.IP, old.port())
 	during.t.Log("deploy / new app:", took)
 	return took
 }
 
 // timeUntilOnly returns how long after a time a proxy sent all requests of an app to one machine.
 func (w *world) timeUntilOnly(m *machine, f front, since time.Time) time.Duration {
-	if err := probe(f.route(m.App), 5, m.answered); err != nil {
-		w.t.Error(err)
+	route := f.route(m.App)
+	for inARow := 0; inARow < 5; inARow++ {
+		r := route.Try(w.t.Context())
+		if m.answered(r) {
+			continue
+		}
+		if time.Since(since) > harness.Patience || backoff.Wait(w.t.Context(), 10*time.Millisecond) != nil {
+			w.t.Error(describe(r))
+			break
+		}
+		inARow = -1
 	}
 	return time.Since(since)
 }
@@ -126,10 +136,13 @@ func (d *distant) noDelays() delays {
 
 // measureGoodDay takes the median of three deploys.
 func (d *distant) measureGoodDay() {
-	d.awaitVerdicts(d.world)
+	d.awaitRouter(d.world)
 	tr := d.startTraffic(d.fronts, edgeApp, "api")
-	samples := []delays{d.deploy(d.world), d.deploy(d.world), d.deploy(d.world)}
-	d.goodDay = d.summarize(samples, func(sorted []time.Duration) time.Duration { return sorted[1] })
+	var samples []delays
+	for range 3 {
+		samples = append(samples, d.deploy(d.world, maxDeployDelay))
+	}
+	d.goodDay = d.summarize(samples, median)
 	d.addRow("a good day (median)", len(samples), d.goodDay, d.finish(tr, servedAtHome))
 }
 
@@ -137,7 +150,7 @@ func (d *distant) measureGoodDay() {
 func (d *distant) measure(during *world, c condition) {
 	tr := during.startTraffic(d.fronts, edgeApp, "api")
 	var samples []delays
-	c.play(during, d, func() { samples = append(samples, d.deploy(during)) })
+	c.play(during, d, func() { samples = append(samples, d.deploy(during, c.limit)) })
 	slowest := d.summarize(samples, slices.Max)
 	d.addRow(c.name, len(samples), slowest, during.finish(tr, servedAtHome))
 	for i, f := range d.fronts {
@@ -149,6 +162,8 @@ func (d *distant) measure(during *world, c condition) {
 		}
 	}
 }
+
+func median(sorted []time.Duration) time.Duration { return sorted[len(sorted)/2] }
 
 // summarize picks one time from the samples, for each proxy and kind of change.
 func (d *distant) summarize(samples []delays, pick func(sorted []time.Duration) time.Duration) delays {

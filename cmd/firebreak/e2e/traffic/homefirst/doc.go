@@ -21,7 +21,8 @@
 //
 // Another small fleet has its only router and global node in region a, 150 ms from b. They and
 // their link fail in several ways, while b deploys. That test has the tag alone. It judges the
-// delay of each deploy, and logs a table.
+// delay of each deploy, and logs a table. In make test-accidents, the median deploy must take the same time
+// within 50 ms, whether the router is near, far, frozen or gone.
 //
 // The last fleet tests the probes of edges. Each of the five proxies has an edge as join --proxy sets it
 // up. The home's workers lose power, a short-lived host vanishes, a firewall closes a path, and

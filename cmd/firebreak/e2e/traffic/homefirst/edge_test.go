@@ -18,8 +18,7 @@ import (
 
 var allKinds = []realproxy.Kind{realproxy.Nginx, realproxy.HAProxy, realproxy.Envoy, realproxy.Caddy, realproxy.Traefik}
 
-// The apps that b deploys during each accident. Transport has its own, or it would be a quicker
-// canary than the edge, and hide the edge's delays.
+// The apps that b deploys during each accident. Transport has its own, so that each is timed alone.
 const (
 	edgeApp      = "shop"
 	transportApp = "cart"

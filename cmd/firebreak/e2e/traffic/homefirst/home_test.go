@@ -20,10 +20,6 @@ const (
 	maxTakeover    = 2 * time.Second // from the moment at which b knows
 )
 
-// maxExtraDelay replaces maxDeployDelay if the router fails, because a change then waits a second for
-// its verdict.
-const maxExtraDelay = 1500 * time.Millisecond
-
 func TestAccidentsAbroadHurtNoRequestAtHome(t *testing.T) {
 	play(newWorld(t, false, allKinds...), io.Discard, failovers, accidents)
 }
@@ -126,12 +122,8 @@ func (w *world) contain(during *world, a accident, usual []time.Duration) outcom
 	}
 	during.burst(tr, w.fronts, "web", "api")
 	o.counts = during.finish(tr, servedAtHome)
-	limit := maxDeployDelay
-	if a.name == routerIsLost {
-		limit = maxExtraDelay
-	}
 	for i := range usual {
-		if o.times[i] > usual[i]+limit {
+		if o.times[i] > usual[i]+maxDeployDelay {
 			during.t.Errorf("a deploy reached %s after %v, and usually after %v", w.fronts[i].name, o.times[i], usual[i])
 		}
 	}

@@ -24,7 +24,7 @@ import (
 const servesAfterStop = 2 * time.Second
 
 // The app runs in iad, whose edge is its canary. So the proxies in ams get a new machine a second
-// late, unless the last old one stops before that.
+// late, and the old one must serve until then.
 func TestTheGuidesDeployOfAnAppAbroadFailsNoRequest(t *testing.T) {
 	kinds := map[realproxy.Kind]string{}
 	for _, kind := range []realproxy.Kind{realproxy.Nginx, realproxy.HAProxy, realproxy.Envoy, realproxy.Caddy, realproxy.Traefik} {

@@ -21,7 +21,8 @@ const tripsOnOneMachine = `{{range apps}}{{range endpoints .}}
 # machine {{.Machine}}
 {{if eq .Machine "poison"}}no_such_directive;{{end}}{{end}}{{end}}`
 
-func TestARowThatNginxRefusesStopsAtTheSecondEdge(t *testing.T) {
+// No edge has the row's region as its home, so one of them goes first.
+func TestARowThatNginxRefusesStopsAtTheFirstEdge(t *testing.T) {
 	programOf(t, realproxy.Nginx)
 	w := newWorld(t, devfleet.Spec{Regions: []fleet.Region{"iad"}, Workers: 2, Globals: 1, Routers: 1})
 	w.change(0, start("web-1", "web"))
@@ -49,13 +50,13 @@ func TestARowThatNginxRefusesStopsAtTheSecondEdge(t *testing.T) {
 
 	w.change(0, start("poison", "web"))
 	w.eventually(func() string {
-		if list := canaries(); len(list.GetHolds()) == 0 || len(list.GetHolds()[0].GetProxies()) < 2 {
-			return fmt.Sprint("no hold with two edges: ", list)
+		if list := canaries(); len(list.GetHolds()) == 0 {
+			return fmt.Sprint("no hold: ", list)
 		}
 		return ""
 	})
 	holds := canaries().GetHolds()
-	if len(holds) != 1 || holds[0].GetMachine() != "poison" || len(holds[0].GetProxies()) != 2 {
+	if len(holds) != 1 || holds[0].GetMachine() != "poison" || len(holds[0].GetProxies()) != 1 {
 		t.Fatalf("holds: %v", holds)
 	}
 	tried := holds[0].GetProxies()

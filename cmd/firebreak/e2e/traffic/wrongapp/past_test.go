@@ -4,6 +4,7 @@ package wrongapp
 
 import (
 	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +21,7 @@ var slowEvents = []event{
 	{"a machine moves while another node is down, which then runs alone", allRunAndHasMachine, (*life).lag},
 	{"the router restarts from older saved machines, while all nodes are down", allRunAndHasMachine, (*life).restartRouterFromPast},
 	{"a power cut, and strangers take the ports", allRunAndHasMachine, (*life).meetStrangers},
+	{"a machine moves, and moves back while another node is down, which then runs alone", allRunAndHasMachine, (*life).lagAtReturn},
 }
 
 func allRunAndHasMachine(l *life, h *host) bool {
@@ -33,13 +35,20 @@ func (l *life) otherHost(than *host) *host {
 // move gives a machine the next port, whose machine ends, and its old port to another app.
 func (l *life) move(h *host) {
 	c := pick(l, l.running(h))
-	next := h.socketAfter(c.socket)
+	l.moveTo(c, h.socketAfter(c.socket))
+}
+
+// moveTo returns the machine's new claim.
+func (l *life) moveTo(c *claim, next netip.AddrPort) *claim {
+	h := c.host
 	l.end(c.socket)
 	l.end(next)
 	l.start(h, c.source, route{c.app, c.machine, next})
+	moved := l.claims[len(l.claims)-1]
 	l.start(h, c.source, route{l.otherApp(c.app), l.newName("m"), c.socket})
 	l.recoverHost(h)
 	l.settle()
+	return moved
 }
 
 // speakThrough returns once the catalogs have a new machine of a host, and so have heard from its node.
@@ -57,10 +66,19 @@ func (l *life) startNodes() {
 	}
 }
 
-func (l *life) lag(h *host) {
+func (l *life) lag(h *host) { l.lagAt(h, func() { l.move(h) }) }
+
+func (l *life) lagAtReturn(h *host) {
+	c := pick(l, l.running(h))
+	moved := l.moveTo(c, h.socketAfter(c.socket))
+	l.lagAt(h, func() { l.moveTo(moved, c.socket) })
+}
+
+// lagAt lets the node of another host miss a change, and then be the only one that runs.
+func (l *life) lagAt(h *host, change func()) {
 	lagging := l.otherHost(h)
 	lagging.stopNode()
-	l.move(h)
+	change()
 	for _, other := range l.hosts {
 		other.killNode()
 	}

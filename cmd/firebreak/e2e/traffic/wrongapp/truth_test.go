@@ -24,6 +24,7 @@ type claim struct {
 	ended     bool // its program has ended, so the route is stale
 	forgotten bool // it runs, and its source does not list it
 	held      bool // its source has sent an empty list, which the daemon may distrust
+	served    bool // the witness has kept its route, and its source has listed it ever since
 	kept      bool // the witness keeps its route
 	dropped   bool // the witness has dropped its route
 }
@@ -82,9 +83,10 @@ func (l *life) settle() {
 			c.held = !c.isConfirmed() && (c.held || len(l.listOf(c.source)) == 0)
 		}
 		if c.isConfirmed() && !c.kept {
-			l.awaitNodes(c.route, true)
+			l.awaitNodes(l.hosts, c.route, true)
 			l.witness.keeps(c.route)
 			c.kept = true
+			c.served = true
 		}
 	}
 	for _, c := range slices.Clone(l.claims) {
@@ -96,19 +98,25 @@ func (l *life) disprove(c *claim, by evidence) {
 	l.t.Helper()
 	if by != "" && !c.dropped {
 		l.logf("    %v must leave: %s", c.route, by)
-		l.awaitNodes(c.route, false)
+		// A node that lags must not bring back what the worker has ended. But each node judges a dead host
+		// for itself, and a route that the catalogs have not had may still be on its way.
+		informed := l.hosts
+		if c.served && by != byNewHost {
+			informed = []*host{c.host}
+		}
+		l.awaitNodes(informed, c.route, false)
 		l.witness.drops(c.route)
 		c.dropped = true
 		l.proofs[by]++
 	}
 }
 
-// awaitNodes waits until all nodes that run have a route, or until none has. Before that, the list
+// awaitNodes waits until the running nodes of some hosts have a route, or until none has. Before that, the list
 // of a ready node may still lack a new machine.
-func (l *life) awaitNodes(r route, has bool) {
+func (l *life) awaitNodes(hosts []*host, r route, has bool) {
 	l.t.Helper()
 	until(l.t, fmt.Sprint("the nodes agree on ", r), func() error {
-		for _, h := range l.hosts {
+		for _, h := range hosts {
 			if h.node == nil {
 				continue
 			}
@@ -180,6 +188,7 @@ func (l *life) relist(h *host) {
 		for _, c := range l.running(h) {
 			if c.source == s && c.forgotten && len(list) > 0 {
 				l.release(c)
+				c.served = false
 			}
 		}
 		s.set(list)
