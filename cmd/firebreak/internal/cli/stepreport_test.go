@@ -139,7 +139,7 @@ func heldMachineIsDenied(s *scene) {
 func heldMachineIsReleased(s *scene) {
 	_, cure := s.poison(1)
 	t := s.shows(alarm.MachineHeld).run(2, "released")
-	s.me.acts(says("release-bad0"), "watch", s.region, "--once", "--router", s.router) // it has passed, although no proxy has survived it
+	s.printsLine("2 of 2 machines of release get traffic", "explain", s.region) // it has passed, although no proxy has survived it
 	cure()
 	t.ends()
 }
