@@ -274,7 +274,7 @@ sim-long: lab ## Run long simulations with new seeds and up to 256 nodes (SIM_LO
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -must-hit
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -sqlite -once
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -regions 1 -nodes 256 -globals -1 -actions 300
-	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/canarysim -run Seeds -seed $$(date +%s) -seeds 20000
+	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/bordersim -run Seeds -seed $$(date +%s) -seeds 20000
 	$(SIMULATE) -contain all -seeds 200
 
 SEEDED = $$($(GO) list -tags integration -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '/testkit/seeded[] ]' | cut -d' ' -f1)

@@ -27,9 +27,8 @@
 // of this source tree, whatever [Config.Program] is.
 //
 // The benches proxy and edge use the installed proxies (make deps) with the example
-// configurations. They run without canaries, because they compare catalogs side by side and one
-// would run ahead. With canaries, an edge that uses templates also waits for the canary's reload,
-// unless a faster proxy watches the same app.
+// configurations. They run without canaries: their edges have no home, so one would get each
+// new row first, and the others only after it has survived the row for a second.
 //
 // # What limits performance
 //
@@ -60,9 +59,9 @@
 //   - One node among 255 peers: each peer syncs from it when it starts. Each request lists all
 //     nodes, and each answer reads all positions from the database. So this cost grows with the
 //     square of the peers. It is 10 to 20 % of the start's one second of CPU time.
-//   - 96,000 watched (app, region) pairs: each has its own coverage, position and canary state.
+//   - 96,000 watched (app, region) pairs: each has its own coverage and marks.
 //   - A new edge for 240,000 machines: the gateway looks up each row in SQLite, and each health row
-//     too. The router passes each machine to its canaries. At the edge, garbage collection takes a
+//     too. At the edge, garbage collection takes a
 //     quarter, and decoding and building the lists an eighth each.
 //   - A million watched pairs: the router's heap is 1.1 GB when idle and up to 2.1 GB while it
 //     loads. Garbage collection then takes half its time, so load time grows faster than linearly.

@@ -4,32 +4,29 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-func TestABadRowMayCostOneMoreProxyAfterEachPause(t *testing.T) {
-	for seconds, want := range map[int]int{0: 2, 9: 2, 10: 3, 29: 3, 30: 4, 69: 4, 70: 5} {
-		if got := allowedLosses(time.Duration(seconds) * time.Second); got != want {
-			t.Errorf("after %d s: %d, want %d", seconds, got, want)
-		}
-	}
-}
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
 
 func TestADayFailsForEachBrokenPromise(t *testing.T) {
 	const s = time.Second
-	bad, two := day{badRow: true}, map[string]bool{"a": true, "b": true}
+	type ages = map[fleet.Region]time.Duration
+	bad := day{badRow: true}
+	atHome := map[fleet.Region]int{near: 4}
 	for _, c := range []struct {
 		day  day
 		got  outcome
 		want string // empty if the day holds
 	}{
-		{day{}, outcome{oldest: 11 * s, other: 3 * s}, ""},
-		{day{}, outcome{oldest: 13 * s}, "an app was 13s old"},
-		{day{}, outcome{oldest: 4 * s, other: 4 * s}, "a second app"},
-		{day{starved: true}, outcome{oldest: 20 * s, other: 20 * s}, ""},
+		{day{}, outcome{oldest: ages{near: 3 * s, far: 3 * s}}, ""},
+		{day{}, outcome{oldest: ages{near: 4 * s}}, "4s old at home"},
+		{day{withholds: true}, outcome{oldest: ages{near: 13 * s}}, ""},
+		{day{withholds: true}, outcome{oldest: ages{far: 4 * s}}, "4s old abroad"},
+		{day{starved: true}, outcome{oldest: ages{far: 20 * s}}, ""},
 		{day{starved: true}, outcome{alarms: map[string]string{"held": dayApps[0]}}, "unexpected alarm held"},
-		{bad, outcome{lost: two, oldest: 40 * s, lasted: 40 * s, shownAge: 39 * s, alarms: map[string]string{"held": dayApps[0]}}, ""},
-		{bad, outcome{lost: two, alarms: map[string]string{"held": dayApps[1]}}, "unexpected alarm held"},
-		{bad, outcome{lost: two, lasted: 4 * s}, "an Age of 0s"},
+		{bad, outcome{deaths: atHome, mostDied: 2, alarms: map[string]string{"held": dayApps[0]}}, ""},
+		{bad, outcome{deaths: atHome, mostDied: 3}, "died 3 times"},
+		{bad, outcome{deaths: map[fleet.Region]int{near: 4, far: 1}}, "left its region"},
 		{bad, outcome{}, "reached no proxy"},
 	} {
 		c.got.lookups = 1

@@ -13,19 +13,23 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
-// churn replaces the machines of dayApps, in turn.
+// churn replaces the machines of dayApps in region near, in turn.
 type churn struct {
 	stage *stage
 	made  atomic.Int64        // machines so far
 	ids   [][]fleet.MachineID // by worker, owned by run; machine i is of app i % len(dayApps)
 }
 
-// newChurn gives each app two machines on each worker.
+// machinesOfApp is the number of an app's machines on each worker. Each then runs for 40 s, which is longer
+// than it may be missing at a proxy. A shorter life would hide the delay.
+const machinesOfApp = 20
+
+// newChurn starts the machines.
 func newChurn(ctx context.Context, s *stage) (*churn, error) {
 	c := &churn{stage: s}
-	for _, n := range s.Plan().Of(devfleet.Region) {
+	for _, n := range s.Plan().In(near) {
 		var ids []fleet.MachineID
-		for _, app := range slices.Repeat(dayApps, 2) {
+		for _, app := range slices.Repeat(dayApps, machinesOfApp) {
 			m := c.machine(app, "m-")
 			if err := s.tell(ctx, n, m); err != nil {
 				return nil, err
@@ -46,7 +50,7 @@ func (c *churn) machine(app, prefix string) devfleet.Change {
 func (c *churn) run(ctx context.Context, perSecond float64, stop <-chan struct{}) error {
 	var g errgroup.Group
 	limit := devfleet.Rate(time.Now(), perSecond/2) // a replacement is two changes
-	for w, n := range c.stage.Plan().Of(devfleet.Region) {
+	for w, n := range c.stage.Plan().In(near) {
 		g.Go(func() error {
 			ids := c.ids[w]
 			for turn := w * len(dayApps) / len(c.ids); limit.Wait(ctx) == nil; turn++ {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,16 +16,17 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // dayApps are the apps of every day. A bad row is of the first.
 var dayApps = appNames(10)
 
 const (
+	changesPerSecond = 20
+
 	lookEvery   = 50 * time.Millisecond // at every app in every proxy
 	statusEvery = time.Second
-	current     = time.Second // an app of this age has only changes on their way
+	current     = 2 * time.Second // an app of this age has only changes on their way, or on trial
 )
 
 // longStopped is how long after its end a machine counts as one that no proxy should choose, as
@@ -41,17 +41,15 @@ type dayRun struct {
 	proxies []*proxy // that are switched on, the oldest first
 	stops   []func() // of all proxies that were started
 	outcome outcome
-
-	accidents atomic.Int32 // proxies that have got the unlucky row; they count themselves
 }
 
 // play lets the day's fault last for Config.Hold. Then it ends the fault, and waits until every
 // proxy is current and no alarm is left. Nobody releases or denies anything.
 func (s *stage) play(ctx context.Context, d day, c *churn) (outcome, error) {
-	r := &dayRun{stage: s, day: d, churn: c, outcome: outcome{lost: map[string]bool{}}}
+	r := &dayRun{stage: s, day: d, churn: c, outcome: newOutcome()}
 	g, ctx := errgroup.WithContext(ctx)
 	over := make(chan struct{})
-	g.Go(func() error { return r.churn.run(ctx, cmp.Or(d.changes, 20), over) })
+	g.Go(func() error { return r.churn.run(ctx, changesPerSecond, over) })
 	g.Go(func() error {
 		defer close(over)
 		defer r.stopAll()
@@ -79,13 +77,13 @@ func (r *dayRun) prepare(ctx context.Context) error {
 	if err := await(ctx, patience, r.emptyRosters); err != nil {
 		return err
 	}
-	for range r.day.proxies {
-		if err := r.add(ctx, ""); err != nil {
+	for i := range r.day.proxies {
+		if err := r.add(ctx, host{home: []fleet.Region{near, far}[i%2]}); err != nil {
 			return err
 		}
 	}
 	err := await(ctx, patience, func(ctx context.Context) error { return r.calm(ctx, current) })
-	r.outcome = outcome{lost: map[string]bool{}}
+	r.outcome = newOutcome()
 	return err
 }
 
@@ -95,36 +93,38 @@ func (r *dayRun) suffer(ctx context.Context) (err error) {
 		pid := r.PID(r.Plan().Of(devfleet.Router)[0])
 		defer background(ctx, func(ctx context.Context) { real.Starve(ctx, pid) })()
 	}
-	begun, writer, bad := time.Now(), r.Plan().In(near)[0], r.churn.machine(dayApps[0], r.day.rowPrefix())
-	if r.day.badRow || r.day.accident {
+	begun, writer, bad := time.Now(), r.Plan().In(near)[0], r.churn.machine(dayApps[0], badPrefix)
+	if r.day.badRow {
 		if err := r.tell(ctx, writer, bad); err != nil {
 			return err
 		}
 	}
-	o := &r.outcome
-	for next := begun; o.lasted < r.cfg.Hold; o.lasted = time.Since(begun) {
+	for next := begun; time.Since(begun) < r.cfg.Hold || r.day.badRow && !r.homeWithholds(); {
+		if time.Since(begun) > r.cfg.Hold+patience {
+			return errors.New("the proxies at home do not settle without the bad row")
+		}
 		if r.day.strike != nil && time.Now().After(next) {
 			err = r.day.strike(ctx, r)
 			next = time.Now().Add(r.day.every)
 		}
-		if err := errors.Join(err, backoff.Wait(ctx, lookEvery)); err != nil {
+		if err := errors.Join(err, r.restartLost(ctx), backoff.Wait(ctx, lookEvery)); err != nil {
 			return err
 		}
 		r.look()
-		if after := time.Since(begun); len(o.lost) > allowedLosses(after) && o.tooMany == "" {
-			o.tooMany = fmt.Sprintf("the row cost %d proxies within %v", len(o.lost), after)
-		}
 	}
 	if !r.day.badRow {
 		return nil
 	}
-	o.shownAge = o.lasted
-	for _, p := range r.proxies {
-		if view, _ := p.catalog.Lookup(dayApps[0]); !p.lost() && p.begun.Before(begun) {
-			o.shownAge = min(o.shownAge, view.Age)
-		}
-	}
 	return r.tell(ctx, writer, devfleet.Change{ID: bad.ID, Gone: true})
+}
+
+// homeWithholds reports whether every proxy at home has died of the bad row for the last time, and has served
+// its app for so long that a further try would have come.
+func (r *dayRun) homeWithholds() bool {
+	return !slices.ContainsFunc(r.proxies, func(p *proxy) bool {
+		view, _ := p.catalog.Lookup(dayApps[0])
+		return p.home == near && (p.deaths < maxDeaths || p.lost() || len(view.Endpoints) == 0 || time.Since(p.begun) < maxRetry)
+	})
 }
 
 // recover waits until the fleet is well again. A supervisor restarts the proxies that are lost.
@@ -166,33 +166,32 @@ func (r *dayRun) calm(ctx context.Context, within time.Duration) error {
 }
 
 // look adds what the working proxies show now to the outcome. It returns the greatest age.
-func (r *dayRun) look() time.Duration {
-	o, ages := &r.outcome, make([]time.Duration, len(dayApps))
+func (r *dayRun) look() (oldest time.Duration) {
+	o := &r.outcome
 	for _, p := range r.proxies {
 		if p.lost() {
-			o.lost[p.name] = true
 			continue
 		}
 		for i, app := range dayApps {
 			longAgo := time.Now().Add(-longStopped)
 			view, lag := r.lookup(p.catalog, app)
-			ages[i] = max(ages[i], min(lag.Age, time.Since(p.begun)))
+			age := min(lag.Age, time.Since(p.begun))
+			oldest = max(oldest, age)
+			if i > 0 || !r.day.badRow {
+				o.oldest[p.home] = max(o.oldest[p.home], age)
+			}
 			stopped := r.Hosts.Judge(fleet.App(app), view.Endpoints, longAgo).Returned
 			o.stopped += float64(stopped) / float64(max(1, len(view.Endpoints)))
 			o.lookups++
 		}
 	}
-	if !r.day.badRow { // any one app may wait
-		slices.Sort(ages)
-		slices.Reverse(ages)
-	}
-	o.oldest, o.other = max(o.oldest, ages[0]), max(o.other, slices.Max(ages[1:]))
-	return slices.Max(ages)
+	return oldest
 }
 
-// add starts a proxy. An empty name makes a new one.
-func (r *dayRun) add(ctx context.Context, name string) error {
-	p, err := r.startProxy(ctx, cmp.Or(name, fmt.Sprint("proxy-", len(r.stops))))
+// add starts a proxy. A host without a name gets a new one.
+func (r *dayRun) add(ctx context.Context, h host) error {
+	h.name = cmp.Or(h.name, fmt.Sprint("proxy-", len(r.stops)))
+	p, err := r.startProxy(ctx, h)
 	if err == nil {
 		r.proxies, r.stops = append(r.proxies, p), append(r.stops, p.stop)
 	}
@@ -207,88 +206,62 @@ func (r *dayRun) stopAll() {
 	g.Wait()
 }
 
-func (r *dayRun) kill(p *proxy) { r.remove(p, (*link.Relay).Close) }
+func (r *dayRun) kill(p *proxy) {
+	r.remove(p)
+	p.stop()
+}
 
-func (r *dayRun) remove(p *proxy, how func(*link.Relay)) {
-	p.each(how)
+func (r *dayRun) remove(p *proxy) {
 	r.proxies = slices.DeleteFunc(r.proxies, func(o *proxy) bool { return o == p })
 }
 
-// restart kills a proxy, and starts it under the same name.
+// restart kills a proxy, and starts it on the same host.
 func (r *dayRun) restart(ctx context.Context, p *proxy) error {
+	h, err := p.remains()
+	if err != nil {
+		return err
+	}
+	r.outcome.deaths[h.home] += h.deaths - p.deaths
+	r.outcome.mostDied = max(r.outcome.mostDied, h.deaths)
 	r.kill(p)
-	return r.add(ctx, p.name)
+	return r.add(ctx, h)
 }
 
-// restartLost restarts the lost proxies. After an accident they get new names.
+// restartLost is a supervisor. It restarts the proxies that have crashed, or have exited after a hang.
 func (r *dayRun) restartLost(ctx context.Context) (err error) {
 	for _, p := range slices.Clone(r.proxies) {
-		if !p.lost() {
-			continue
+		if p.lost() && (r.day.crash || p.exited.Load()) {
+			err = errors.Join(err, r.restart(ctx, p))
 		}
-		name := p.name
-		r.outcome.lost[name] = true
-		if r.day.accident {
-			name = ""
-		}
-		r.kill(p)
-		err = errors.Join(err, r.add(ctx, name))
 	}
 	return err
 }
 
-// replaceQuickest kills the first canaries, and starts as many proxies with new names.
-func (r *dayRun) replaceQuickest(ctx context.Context, count int) error {
-	victims, err := r.quickest(ctx, count)
-	for _, p := range victims {
+// replaceOldest kills some proxies, and starts as many on new hosts.
+func (r *dayRun) replaceOldest(ctx context.Context, count int) (err error) {
+	for _, p := range slices.Clone(r.proxies[:count]) {
 		r.kill(p)
-	}
-	for range victims {
-		err = errors.Join(err, r.add(ctx, ""))
+		err = errors.Join(err, r.add(ctx, host{home: p.home}))
 	}
 	return err
 }
 
-// powerOffQuickest silences the first canaries for good, as long as others are left.
-func (r *dayRun) powerOffQuickest(ctx context.Context, count int) error {
-	if len(r.proxies) < 2*count {
+// powerOffTwo silences one proxy of each region for good, as long as others are left.
+func (r *dayRun) powerOffTwo() error {
+	if len(r.proxies) < 4 {
 		return nil
 	}
-	victims, err := r.quickest(ctx, count)
-	for _, p := range victims {
-		r.remove(p, (*link.Relay).Silence)
+	for _, p := range slices.Clone(r.proxies[:2]) {
+		p.each((*link.Relay).Silence)
+		r.remove(p)
 	}
-	return err
+	return nil
 }
 
-// resetQuickest resets the connections of the first canaries. Their catalogs dial the next router.
-func (r *dayRun) resetQuickest(ctx context.Context, count int) error {
-	victims, err := r.quickest(ctx, count)
-	for _, p := range victims {
+// resetTwo resets the connections of one proxy of each region. Their catalogs dial the next router.
+func (r *dayRun) resetTwo() error {
+	for _, p := range r.proxies[:2] {
 		p.each((*link.Relay).Reset)
 	}
-	return err
-}
-
-// quickest returns the proxies that the router with the most proxies chooses first.
-func (r *dayRun) quickest(ctx context.Context, count int) (most []*proxy, err error) {
-	for _, n := range r.Plan().Of(devfleet.Router) {
-		list, err := r.Router(n).ListCanaries(ctx, &routerv1.ListCanariesRequest{})
-		if err != nil {
-			return nil, fmt.Errorf("canaries of %v: %w", n, err)
-		}
-		var own []*proxy
-		for _, c := range list.GetCanaries() {
-			if i := slices.IndexFunc(r.proxies, func(p *proxy) bool { return p.name == c.GetName() }); i >= 0 {
-				own = append(own, r.proxies[i])
-			}
-		}
-		if len(own) > len(most) {
-			most = own
-		}
-	}
-	if len(most) < count {
-		return nil, fmt.Errorf("no router has %d canaries", count)
-	}
-	return most[:count], nil
+	return nil
 }

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -12,44 +15,58 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// The ids of some machines begin with these.
 const (
-	badPrefix     = "bad-"     // every proxy hangs or crashes at it
-	unluckyPrefix = "unlucky-" // it is harmless, but the first two proxies that get it crash
+	badPrefix   = "bad-"           // every proxy hangs or crashes at a machine whose id begins so
+	journalFile = "catalog.trials" // in a catalog's directory
 )
+
+// host is what a proxy keeps over a restart.
+type host struct {
+	name    string
+	home    fleet.Region
+	journal []byte // as it was at the last death
+	deaths  int    // by the bad row
+}
 
 // proxy is a catalog that checks itself, with a relay to each router. Safe for concurrent use.
 type proxy struct {
 	// Set by startProxy, then constant.
-	name    string
+	host
+	dir     string
 	begun   time.Time
 	catalog *catalog.Client
 	relays  []*link.Relay
 	stop    func() // kills it, and waits for its goroutines
 
-	hit   atomic.Bool // it has installed the day's row
-	hurts func() bool // decides once whether that row hurts it
-	row   string      // the prefix of that row
+	hit    atomic.Bool // it has installed the bad row
+	exited atomic.Bool // its catalog has noticed the hang
 }
 
 // startProxy starts a proxy as the day describes it.
-func (r *dayRun) startProxy(ctx context.Context, name string) (*proxy, error) {
+func (r *dayRun) startProxy(ctx context.Context, h host) (*proxy, error) {
 	s, d := r.stage, r.day
-	p := &proxy{name: name, begun: time.Now(), row: d.rowPrefix()}
-	p.hurts = sync.OnceValue(func() bool { return !d.accident || r.accidents.Add(1) <= 2 })
-	tls, err := s.ProxyTLS(name)
+	p := &proxy{host: h, begun: time.Now()}
+	tls, err := s.ProxyTLS(h.name)
 	if err != nil {
 		return nil, err
 	}
+	if p.dir, err = os.MkdirTemp(s.dir, h.name); err != nil {
+		return nil, err
+	}
+	if h.journal != nil {
+		if err := os.WriteFile(filepath.Join(p.dir, journalFile), h.journal, 0o600); err != nil {
+			return nil, err
+		}
+	}
 	var checks atomic.Int32
-	checks.Store(int32(len(r.stops))) // so that the proxies do not fail in step
-	cfg := catalog.Config{TLS: tls, Client: name, Alive: func(ctx context.Context) error {
+	checks.Store(int32(7 * len(r.stops))) // so that the proxies do not fail in step
+	cfg := catalog.Config{TLS: tls, Fleet: devfleet.FleetName, Client: h.name, Home: string(h.home), Dir: p.dir, OnHang: func() { p.exited.Store(true) }}
+	cfg.Alive = func(ctx context.Context) error {
 		switch {
-		case p.lost() && d.crash:
-			p.each((*link.Relay).Close)
 		case p.lost():
 			<-ctx.Done()
 			return ctx.Err()
@@ -57,7 +74,7 @@ func (r *dayRun) startProxy(ctx context.Context, name string) (*proxy, error) {
 			return errors.New("the check failed by chance")
 		}
 		return nil
-	}}
+	}
 	for _, router := range s.Plan().Addresses(devfleet.Router)[:cmp.Or(d.routers, 1)] {
 		relay, err := link.OpenRelay(ctx, router, d.distance)
 		if err != nil {
@@ -86,17 +103,29 @@ func (r *dayRun) startProxy(ctx context.Context, name string) (*proxy, error) {
 	return p, nil
 }
 
+// remains returns the host as a kill -9 would leave it now. An orderly stop of the catalog clears its journal.
+func (p *proxy) remains() (h host, err error) {
+	h = p.host
+	if p.lost() {
+		h.deaths++
+	}
+	if h.journal, err = os.ReadFile(filepath.Join(p.dir, journalFile)); errors.Is(err, fs.ErrNotExist) {
+		return h, nil
+	}
+	return h, err
+}
+
 func (p *proxy) each(do func(*link.Relay)) {
 	for _, r := range p.relays {
 		do(r)
 	}
 }
 
-// lost reports whether the proxy has hung or crashed at the day's row.
+// lost reports whether the proxy has hung or crashed at the bad row.
 func (p *proxy) lost() bool {
 	view, _ := p.catalog.Lookup(dayApps[0])
-	if slices.ContainsFunc(view.Endpoints, func(e catalog.Endpoint) bool { return strings.HasPrefix(e.Machine, p.row) }) {
+	if slices.ContainsFunc(view.Endpoints, func(e catalog.Endpoint) bool { return strings.HasPrefix(e.Machine, badPrefix) }) {
 		p.hit.Store(true)
 	}
-	return p.hit.Load() && p.hurts()
+	return p.hit.Load()
 }

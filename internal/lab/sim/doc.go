@@ -8,7 +8,7 @@
 //
 //	kernel     the scheduler, links and nodes that run the replication cores in virtual time
 //	contain    checks that a failure stays in its region
-//	canarysim  simulates routers and their proxies, to test canaries
+//	bordersim  simulates routers and their proxies, to check that a bad row stays in its region
 //	diagnosis  checks that a router's alarms name every fault and nothing else
 //	churn      checks that a region stays bounded while thousands of hosts pass through it
 //
@@ -50,6 +50,6 @@
 //
 // The simulator omits transactions of several changesets, byte budgets, rows written in another
 // node's name, and membership. Package internal/fleet/claim tests moves to another region. Full
-// disks and forged claims occur only in package contain. Package canarysim simulates canaries, and
+// disks and forged claims occur only in package contain. Package bordersim simulates bad rows, and
 // package diagnosis simulates alarms.
 package sim

@@ -84,7 +84,7 @@ func crowdMachine(n, machine int) *regionv1.Machine {
 	return m
 }
 
-// connect starts all catalogs at once. Each can be a canary.
+// connect starts all catalogs at once. They have no check, so no change waits for a trial.
 func (c *crowd) connect(ctx context.Context, proxies int) error {
 	var runs []func(context.Context) error
 	for i := range proxies {
@@ -93,9 +93,7 @@ func (c *crowd) connect(ctx context.Context, proxies int) error {
 		if err != nil {
 			return err
 		}
-		one, err := catalog.New(catalog.Config{
-			Routers: []string{c.router.GRPC}, TLS: tls, Client: name, Alive: func(context.Context) error { return nil },
-		})
+		one, err := catalog.New(catalog.Config{Routers: []string{c.router.GRPC}, TLS: tls, Client: name})
 		if err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ type subject struct {
 
 // edgeCost runs a bare catalog, which is the example proxy, and three edges side by side.
 func edgeCost(ctx context.Context, r *bench.Run) error {
-	// With canaries, one of the compared catalogs would run ahead of the others.
+	// With canaries, one of the compared catalogs would get each new row a second before the others.
 	f, err := start(ctx, r, real.Config{Spec: oneRegion(1), NoCanary: true})
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ const (
 )
 
 func proxies(ctx context.Context, r *bench.Run) (err error) {
-	// With canaries, one of the compared catalogs would run ahead of the others.
+	// With canaries, one of the compared catalogs would get each new row a second before the others.
 	f, err := start(ctx, r, real.Config{Spec: oneRegion(3), NoCanary: true})
 	if err != nil {
 		return err
