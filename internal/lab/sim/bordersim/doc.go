@@ -17,7 +17,9 @@
 //
 //   - 1, 2: the row's region has no checking proxy, and no foreign pool has the row at its trial. It then
 //     passes untried, and no proxy withholds it.
-//   - 1: a second foreign proxy gets the row, once the first has stayed away from the router for 30 s.
+//   - 1: a second foreign proxy gets the row, once the first has stayed away from the router for 30 s, or if
+//     the router has restarted, or the row has slept.
+//   - 2: a hang does not count if its row has ended or been withdrawn before the process exits.
 //   - 4: the new machine was on trial when the proxy died.
 //   - 4, at home: the proxy has no ready node, and its router's gateway lags but calls itself ready.
 //   - 4, abroad: a fault lasts into the deploy, so a router may hear of the end before the survival.

@@ -108,6 +108,10 @@ func (p *proxy) noteDeath(cause *content) {
 		return
 	}
 	p.reached["a row "+string(cause.harm)]++
+	if p.hungBy != nil && p.contentOf(cause.row) != cause {
+		p.reached["excused: a row has left its trial during a hang"]++
+		return
+	}
 	p.history.deaths[cause]++
 	if p.history.deaths[cause] > 2 && !cause.untried {
 		p.failf("third death: %s dies of %v", p.name, cause)
@@ -173,8 +177,11 @@ func (p *proxy) checkVictim(c *content) {
 	c.victims = append(c.victims, p)
 	allowed := 0
 	for _, r := range p.routers {
-		r.noteVacancies()
-		if r.guards.vacantAt[c.row.Topic] >= c.at {
+		if r.noteVacancies(); r.guards.vacantAt[c.row.Topic] < c.at {
+			continue
+		}
+		allowed++
+		if r.started > c.at || c.hasSlept { // its trial may have begun anew
 			allowed++
 		}
 		if leftAt, left := c.deserted[r]; left && p.Now() >= leftAt+patience.Return {

@@ -36,6 +36,7 @@ type content struct {
 	harm   harm
 	at     time.Duration
 
+	hasSlept bool
 	untried  bool                      // see notePassed
 	victims  []*proxy                  // abroad
 	deserted map[*router]time.Duration // since when a foreign proxy that has got it on trial is away
@@ -144,6 +145,7 @@ func (r *region) positions(writes int) follow.Positions {
 func (r *region) append(w write) {
 	w.at = r.world.Now()
 	r.world.tracef("WRITE %v, asleep %v, ended %v", w.content, w.asleep, w.ended)
+	w.hasSlept = w.hasSlept || w.asleep
 	r.log = append(r.log, w)
 	for _, n := range r.nodes {
 		r.world.After(n.lag, nil, n.catchUp)

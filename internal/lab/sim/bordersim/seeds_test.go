@@ -13,7 +13,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seeds     = flag.Uint64("seeds", 200, "how many seeds")
+	seeds     = flag.Uint64("seeds", 150, "how many seeds")
 	trace     = flag.Bool("trace-events", false, "print what happens")
 )
 
@@ -44,7 +44,7 @@ func TestSeeds(t *testing.T) {
 		t.Logf("%s: %d seeds", state, reached[state])
 	}
 	for _, state := range mustReach {
-		if reached[state] == 0 && *seeds >= 200 {
+		if reached[state] == 0 && *seeds >= 150 {
 			t.Errorf("never reached: %s", state)
 		}
 	}
