@@ -109,8 +109,7 @@ func (p *proxy) noteDeath(cause *content) {
 	}
 	p.reached["a row "+string(cause.harm)]++
 	if p.hungBy != nil && p.contentOf(cause.row) != cause {
-		p.reached["excused: a row has left its trial during a hang"]++
-		return
+		return // it has left its trial, so it gets no strike
 	}
 	p.history.deaths[cause]++
 	if p.history.deaths[cause] > 2 && !cause.untried {
