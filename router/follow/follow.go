@@ -4,7 +4,7 @@
 // The rule is that the later position of a worker wins. The reader keeps a mark for each app and worker:
 // the latest position that it has seen. A source that is behind a mark can take traffic away, but gives
 // none. What it says instead is kept as a doubt, and applies once the source has caught up. A source that
-// has been ready for patience.LostWrite is believed whatever its position, because a write can be lost.
+// has been ready for patience.LostWrite is believed about the workers that it hears, because a write can be lost.
 //
 // A source that is not ready may lack rows, so its list removes a machine only if its position proves the
 // end. Pods have no position, and follow the current ready source.
@@ -62,8 +62,9 @@ const (
 type Row interface {
 	comparable
 	Standing() Standing
-	Sockets() []evidence.Socket
-	Confirmed() bool // its source hears its worker
+	Addresses() []string
+	Sockets() []evidence.Socket // none if it sleeps or has no port
+	Confirmed() bool            // its source hears its worker
 }
 
 // App is the reader's store of one app's rows in the region.
@@ -84,6 +85,8 @@ type Source struct {
 	Positions Positions     // up to which it has sent everything, as far as it has said
 	Withholds bool          // it has rows that it does not show
 	Relays    bool          // it is a router, which has followed the region itself
+
+	lags bool // its list has a machine that has ended, so it may lack the successor
 }
 
 func (s Source) isTrusted() bool { return s.Ready && s.ReadyFor >= patience.LostWrite }
@@ -117,10 +120,10 @@ type doubts[A App[R], R Row] struct {
 	words   map[Key]word[R]
 }
 
-// word is what the source says about a machine. The zero word says that it has none.
+// word is what the source says about a machine.
 type word[R Row] struct {
 	row     R
-	at      claim.Position
+	at      claim.Position // if it lacks the machine: the mark before it said so, which its other rows may raise
 	present bool
 	inList  bool
 }
@@ -156,7 +159,7 @@ func (r *Region[A, R]) BeginList(app A) {
 	d.listing = true
 	d.words = nil
 	for k := range app.Keys() {
-		d.set(k, word[R]{})
+		d.set(k, word[R]{at: app.Marks().Of(k.Worker)})
 		if !app.Marks().Of(k.Worker).IsKnown() {
 			app.Marks().spend(k.Worker)
 		}
@@ -193,7 +196,7 @@ func (r *Region[A, R]) Gone(app A, k Key, at claim.Position, ended bool) {
 	source := app.Source()
 	if !ended && !source.Ready && !source.Relays {
 		if _, has := app.Get(k); has || r.IsDoubted(app, k) {
-			r.doubtsOf(app).set(k, word[R]{})
+			r.doubtsOf(app).set(k, word[R]{at: app.Marks().Of(k.Worker)})
 		}
 		return
 	}
@@ -224,10 +227,11 @@ func (r *Region[A, R]) Review() {
 
 func (r *Region[A, R]) review(d *doubts[A, R]) {
 	source := d.app.Source()
+	source.lags = d.hasEnded(source)
 	for _, k := range slices.SortedFunc(maps.Keys(d.words), Compare) {
 		w := d.words[k]
 		switch {
-		case w.present && judgeRow(d.app, k, w, source), !w.present && judgeAbsence(d.app, k, source):
+		case w.present && judgeRow(d.app, k, w, source), !w.present && judgeAbsence(d.app, k, w.at, source):
 			delete(d.words, k)
 		case !w.present && !source.Ready && !source.Relays:
 			r.noteUnlisted(d.app, k)
@@ -237,6 +241,16 @@ func (r *Region[A, R]) review(d *doubts[A, R]) {
 	if len(d.words) == 0 {
 		delete(r.doubts, d.app.Marks())
 	}
+}
+
+// hasEnded reports whether the source has a machine that the reader has seen end.
+func (d *doubts[A, R]) hasEnded(source Source) bool {
+	for k, w := range d.words { // in any order
+		if _, has := d.app.Get(k); w.present && !has && w.at.IsKnown() && isBehind(d.app, k, w, source) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsSettled reports whether Review has nothing to do.

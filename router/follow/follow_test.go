@@ -25,6 +25,7 @@ func serving(port uint32) row { return row{port, follow.Serving} }
 
 func (r row) Standing() follow.Standing { return r.standing }
 func (r row) Confirmed() bool           { return r.standing == follow.Serving }
+func (r row) Addresses() []string       { return []string{"10.0.0.1"} }
 func (r row) Sockets() []evidence.Socket {
 	return []evidence.Socket{evidence.NewSocket("10.0.0.1", r.port, "")}
 }

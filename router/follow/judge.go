@@ -1,18 +1,22 @@
 package follow
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+)
 
 // judgeRow applies a source's version of a machine, and reports whether it has. Otherwise it applies only
 // what takes traffic away.
 func judgeRow[A App[R], R Row](app A, k Key, w word[R], source Source) bool {
 	marks := app.Marks()
-	if source.isTrusted() {
-		marks.set(k.Worker, w.at)
+	if !isBehind(app, k, w, source) {
+		marks.raise(k.Worker, w.at)
 		app.Set(k, w.row)
 		return true
 	}
-	if !isBehind(app, k, w, source) {
-		marks.raise(k.Worker, w.at)
+	if source.isTrusted() && w.row.Confirmed() { // a worker that is down cannot correct a write that was lost
+		marks.set(k.Worker, w.at)
 		app.Set(k, w.row)
 		return true
 	}
@@ -21,11 +25,11 @@ func judgeRow[A App[R], R Row](app A, k Key, w word[R], source Source) bool {
 		return has
 	}
 	standing := w.row.Standing()
-	hasMoved := !slices.Equal(ours.Sockets(), w.row.Sockets())
+	hasMoved := !slices.Equal(ours.Addresses(), w.row.Addresses()) || !slices.Equal(ours.Sockets(), w.row.Sockets())
 	switch {
 	case standing == Displaced, !hasMoved && Idle < standing && standing < ours.Standing():
 		app.Set(k, w.row)
-	case hasMoved && mayKnowMore(k, source):
+	case hasMoved && (source.isTrusted() || mayKnowMore(k, source)):
 		app.Remove(k, false)
 	}
 	return false
@@ -51,13 +55,12 @@ func isBehind[A App[R], R Row](app A, k Key, w word[R], source Source) bool {
 // mayKnowMore reports whether a source that seems to be behind may have seen later writes of a worker. A
 // router gives only the position of an app's last change, and misses a machine that moves and moves back.
 func mayKnowMore(k Key, source Source) bool {
-	return source.Ready && !source.Positions[k.Worker].IsKnown()
+	return source.Ready && !source.lags && !source.Positions[k.Worker].IsKnown()
 }
 
 // judgeAbsence removes a machine that a source lacks, and reports whether it has.
-func judgeAbsence[A App[R], R Row](app A, k Key, source Source) bool {
+func judgeAbsence[A App[R], R Row](app A, k Key, mark claim.Position, source Source) bool {
 	marks := app.Marks()
-	mark := marks.Of(k.Worker)
 	at := source.Positions[k.Worker]
 	hasCaughtUp := at.IsKnown() && !at.Before(mark)
 	switch {

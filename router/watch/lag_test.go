@@ -136,7 +136,7 @@ func TestWritesThatAReadyGatewayNeverGetsCountAsLost(t *testing.T) {
 	g.want("a@y")
 	g.now = 30 * time.Second
 	g.sendStatus()
-	g.want("a@x b@x")
+	g.want("b@x")
 }
 
 func TestADisplacedMachineReturnsOnlyWithItsWorker(t *testing.T) {

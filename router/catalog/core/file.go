@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
+	"github.com/firebreak-dev/firebreak/router/catalog/trial"
 )
 
 // Format of the last-good file: a line that names the format, the fleet, the time when its
@@ -43,11 +44,27 @@ func (c *Core) Append(b []byte, fleetName string, current time.Time) []byte {
 		regions := slices.DeleteFunc(slices.Sorted(maps.Keys(a.parts)), func(region string) bool { return !c.mayUse(region) })
 		b = binary.AppendUvarint(b, uint64(len(regions)))
 		for _, region := range regions {
-			b = c.appendPart(b, region, a.parts[region], removals)
+			b = c.appendPart(b, region, c.proven(trial.Topic{Region: region, App: name}, a.parts[region]), removals)
 		}
 	}
 	b = c.regions.appendOrders(b)
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b[begin:]))
+}
+
+// proven returns a part with stand-ins for its rows on trial. The journal forgets a row that ends, so a
+// file that had such a row could kill the proxy at every start.
+func (c *Core) proven(topic trial.Topic, p *part) *part {
+	previous := c.Trials.Unproven(topic)
+	if previous == nil {
+		return p
+	}
+	saved := &part{claims: slices.Clone(p.claims)}
+	for k, data := range previous { // in any order
+		if i, found := p.find(encodeKey(k)); found {
+			saved.put(encodeKey(k), claim{data: served{c}.StandIn(data, p.claims[i].data)})
+		}
+	}
+	return saved
 }
 
 // fileSize returns about the size of the last-good file. Growing a buffer step by step would take

@@ -29,6 +29,8 @@ type checker struct {
 	seenAt  time.Time // when ranFor was last raised
 	lateAt  time.Time // zero unless the running check is late
 
+	inTrial bool // a trial has begun, and the proxy has not passed a check after it yet; its row may have ended since
+
 	// Of the checks that have ended.
 	took    time.Duration
 	failure string
@@ -48,6 +50,7 @@ func (t *Trials) enqueue(e *entry) {
 		c.first = slices.DeleteFunc(c.first, func(e *entry) bool { return !t.isOpen(e) })
 	}
 	c.first = append(c.first, e)
+	c.inTrial = c.inTrial || c.lateAt.IsZero()
 }
 
 // SetChecking says whether the check has a proxy to test. Without one, rows stay on trial. The next proxy
@@ -108,7 +111,7 @@ func (t *Trials) Tick(now time.Time) (hangs bool) {
 		c.lateAt = now
 		t.version++
 	}
-	return c.ranFor >= t.hangLimit() && t.die()
+	return c.ranFor >= t.hangLimit() && (t.die() || c.inTrial)
 }
 
 // Begin begins a check if one is due. The proxy must have been shown every row so far. The caller checks
@@ -188,6 +191,7 @@ func (t *Trials) Finish(r Result, now time.Time) {
 		}
 	}
 	c.covers = nil
+	c.inTrial = c.inTrial && len(c.first)+len(c.later) > 0
 }
 
 // judge takes an entry one step further, or lets it wait for another check.

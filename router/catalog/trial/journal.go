@@ -3,6 +3,8 @@ package trial
 import (
 	"bytes"
 	"encoding/binary"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -45,6 +47,10 @@ func (t *Trials) appendRecord(b []byte, e *entry) []byte {
 	case t.isOpen(e) && t.check.hasProxy && !t.check.dead && !t.journal.stopped:
 		state = loaded
 	}
+	return appendEntry(b, e, state)
+}
+
+func appendEntry(b []byte, e *entry, state int) []byte {
 	for _, name := range []string{e.row.Region, e.row.App, string(e.row.Worker), string(e.row.ID)} {
 		b = varint.AppendString(b, name)
 	}
@@ -69,6 +75,10 @@ func (t *Trials) TakeJournal() (data []byte, replace bool) {
 		return data, false
 	}
 	data = []byte(magic)
+	for _, row := range slices.SortedFunc(maps.Keys(t.former), compareRows) {
+		data = appendEntry(data, t.former[row], safe)
+		data = appendEntry(data, t.former[row], over)
+	}
 	for _, e := range t.sorted(func(*entry) bool { return true }) {
 		data = t.appendRecord(data, e)
 	}
@@ -95,6 +105,7 @@ func (t *Trials) Load(data []byte, now time.Time) (withheld int) {
 	t.now = now
 	t.journal.outdated = true
 	records, isJournal := bytes.CutPrefix(data, []byte(magic))
+	var suspects []*entry
 	for d := (&varint.Reader{Rest: records}); t.cfg.Checks && isJournal && len(d.Rest) > 0; {
 		e, state := readRecord(d)
 		if d.Err != nil {
@@ -104,6 +115,21 @@ func (t *Trials) Load(data []byte, now time.Time) (withheld int) {
 			t.End(e.row)
 		} else {
 			t.put(e)
+		}
+		if state == loaded {
+			suspects = append(suspects, e)
+		}
+	}
+	for _, e := range suspects {
+		if t.get(e.row) == e {
+			e.deaths++
+		}
+	}
+	for _, e := range t.sorted(func(e *entry) bool { return e.deaths == 0 }) {
+		if served := t.cfg.Catalog.Served(e.row); served.Data != e.previous { // the proxy starts with it, so its trial goes on
+			e.newest.Data = served.Data
+			e.fromFile = true
+			t.open(*e)
 		}
 	}
 	guilty := t.sorted(func(e *entry) bool { return e.deaths > 0 })
@@ -121,9 +147,6 @@ func readRecord(d *varint.Reader) (e *entry, state uint64) {
 	}
 	e.newest.Digest = content.Digest(d.Uvarint())
 	e.deaths = uint8(min(d.Uvarint(), maxDeaths))
-	if state == loaded {
-		e.deaths++
-	}
 	e.since = time.UnixMilli(d.Varint())
 	e.previous = d.String()
 	return e, state

@@ -69,6 +69,7 @@ type Trials struct {
 	count    int                             // of all entries
 	withheld map[*entry]struct{}
 	untested map[Topic]bool // its last rows have left the trial without a test
+	former   map[Row]*entry // the last entry with a death that each row has had before its present one
 	loaded   bool           // see TakeLoaded
 
 	check   checker
@@ -87,13 +88,14 @@ type entry struct {
 	deaths   uint8
 	failures uint8 // of checks
 	passed   bool  // it has passed its first check
+	fromFile bool  // newest.Data is from the last-good file, and may not be what the digest stands for
 }
 
 // New returns Trials without rows.
 func New(cfg Config) *Trials {
 	return &Trials{
 		cfg: cfg, entries: map[Topic]map[follow.Key]*entry{}, withheld: map[*entry]struct{}{}, untested: map[Topic]bool{},
-		check: checker{hasProxy: cfg.Checks},
+		former: map[Row]*entry{}, check: checker{hasProxy: cfg.Checks},
 	}
 }
 
@@ -125,21 +127,21 @@ func (t *Trials) Offer(row Row, v Version, now time.Time) Version {
 		return t.offerNew(row, v)
 	case v.Digest == 0:
 		t.rest(e)
-		return v
+		return Version{Data: t.cfg.Catalog.StandIn(e.previous, v.Data)} // it may have the content that is on trial
 	case !e.newest.Digest.Same(v.Digest):
-		t.open(entry{row: e.row, newest: v, previous: e.previous, since: now})
+		return t.begin(e.row, v, e.previous)
 	case t.isWithheld(e):
 		if e.newest.Data == "" {
 			t.version++
 		}
 		e.newest = v
 		return Version{Data: t.cfg.Catalog.StandIn(e.previous, v.Data)}
-	case e.newest.Data != "" && e.newest.Digest.Covers(v.Digest):
-		e.newest.Data = v.Data
-		return e.newest
+	case e.newest.Data != "" && e.newest.Digest == v.Digest && !e.fromFile:
+		e.newest = v
 	default:
 		next := *e
 		next.newest = v
+		next.fromFile = false
 		t.open(next)
 	}
 	return v
@@ -152,9 +154,41 @@ func (t *Trials) offerNew(row Row, v Version) Version {
 	case served.Data == v.Data: // the proxy has nothing new to load
 		t.tellAskers(row.Topic)
 	default:
-		t.open(entry{row: row, newest: v, previous: served.Data, since: t.now})
+		return t.begin(row, v, served.Data)
 	}
 	return v
+}
+
+// begin takes content that is not on trial, and returns the version to serve. Its earlier deaths count: it may
+// have slept through its last trial, or a source that lags may have replaced it for a while.
+func (t *Trials) begin(row Row, v Version, previous string) Version {
+	e := entry{row: row, newest: v, previous: previous, since: t.now}
+	if former := t.former[row]; former != nil && former.newest.Digest.Same(v.Digest) {
+		e.deaths = former.deaths
+	}
+	if e.deaths < maxDeaths {
+		t.open(e)
+		return v
+	}
+	t.put(&e)
+	t.withhold(&e)
+	return Version{Data: t.cfg.Catalog.StandIn(previous, v.Data)}
+}
+
+// maxFormer limits Trials.former.
+const maxFormer = 1024
+
+// retire must be called when an entry is replaced or removed.
+func (t *Trials) retire(e *entry) {
+	t.stopWithholding(e)
+	t.count--
+	if e.deaths == 0 {
+		return
+	}
+	if len(t.former) >= maxFormer {
+		clear(t.former)
+	}
+	t.former[e.row] = e
 }
 
 // open begins a try.
@@ -172,8 +206,7 @@ func (t *Trials) put(e *entry) {
 		t.entries[e.row.Topic] = map[follow.Key]*entry{}
 	}
 	if old := t.get(e.row); old != nil {
-		t.stopWithholding(old)
-		t.count--
+		t.retire(old)
 	}
 	t.entries[e.row.Topic][e.row.Key] = e
 	t.count++
@@ -202,12 +235,11 @@ func (t *Trials) End(row Row) {
 	if e == nil {
 		return
 	}
-	t.stopWithholding(e)
+	t.retire(e)
 	delete(t.entries[row.Topic], row.Key)
 	if len(t.entries[row.Topic]) == 0 {
 		delete(t.entries, row.Topic)
 	}
-	t.count--
 	t.record(e)
 }
 
@@ -251,6 +283,20 @@ func (t *Trials) Status(row Row) (withheld, onTrial bool) {
 		return false, false
 	}
 	return t.isWithheld(e), t.isOpen(e) && t.check.hasProxy
+}
+
+// Unproven returns the rows of a topic that the end of the process would withhold, each with the version that
+// it has replaced.
+func (t *Trials) Unproven(topic Topic) (previous map[follow.Key]string) {
+	for k, e := range t.entries[topic] { // in any order
+		if t.isOpen(e) && t.check.hasProxy && !t.journal.stopped {
+			if previous == nil {
+				previous = map[follow.Key]string{}
+			}
+			previous[k] = e.previous
+		}
+	}
+	return previous
 }
 
 // WithheldSince returns when the proxy first loaded a row that it withholds, for each app that has one.

@@ -215,6 +215,19 @@ func TestAnOrderlyStopIsNoDeathButTheTrialGoesOn(t *testing.T) {
 	}
 }
 
+func TestARowThatAProxyStartsWithStaysOnTrialWithoutASource(t *testing.T) {
+	p := newProxy(t)
+	p.publish("web", "bad")
+	p.Stop()
+	p.writeJournal()
+	clear(p.source)
+	p.start()
+	p.run(time.Minute, crashes)
+	if p.deaths != 1 {
+		t.Errorf("it has died %d times", p.deaths)
+	}
+}
+
 func TestAReleaseTriesAWithheldRowAgain(t *testing.T) {
 	p := newProxy(t)
 	p.publish("web", "bad")

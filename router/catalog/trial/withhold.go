@@ -147,6 +147,7 @@ func (t *Trials) tryAgain(entries []*entry) {
 // release tries a withheld row again, as if it were new.
 func (t *Trials) release(row Row) {
 	if e := t.get(row); e != nil && t.isWithheld(e) {
+		delete(t.former, row)
 		e.deaths = 0
 		e.failures = 0
 		t.tryAgain([]*entry{e})

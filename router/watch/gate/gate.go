@@ -137,8 +137,9 @@ func (g *Gate) Change(name fleet.App, k follow.Key, before, newest Version, inLi
 		r.since = old.since
 		r.inList = old.inList
 	}
-	if old != nil && old.newest.Digest.Covers(newest.Digest) {
-		r.newest.Digest = old.newest.Digest
+	if old != nil && !old.newest.Digest.Same(newest.Digest) {
+		a.put(k, nil)
+		a.mayBeFixed()
 	}
 	a.put(k, r)
 	a.reviewDenial(k, newest.Digest)
@@ -153,6 +154,7 @@ func (g *Gate) End(name fleet.App, k follow.Key) {
 	if a := g.apps[name]; a.row(k) != nil {
 		a.put(k, nil)
 		delete(a.denied, k)
+		a.mayBeFixed()
 		g.askAgain(a, k)
 		g.forgetIfDone(a)
 	}
@@ -160,7 +162,7 @@ func (g *Gate) End(name fleet.App, k follow.Key) {
 
 func (g *Gate) pass(a *app, k follow.Key) {
 	var hasIt Watcher
-	if g.mayPass(a, k) {
+	if _, onTrial := g.Shown(a.testedAt, a.name, k, packed.None); onTrial {
 		hasIt = a.testedAt
 	}
 	g.End(a.name, k)
@@ -245,7 +247,7 @@ func (g *Gate) Shown(w Watcher, name fleet.App, k follow.Key, newest packed.Mach
 	switch r := a.row(k); {
 	case r == nil:
 		return newest, false
-	case w != 0 && w == a.testedAt && g.mayPass(a, k):
+	case w != 0 && w == a.testedAt && r.since <= a.vacantAt && g.mayPass(a, k):
 		return newest, true
 	default:
 		return r.standIn, false

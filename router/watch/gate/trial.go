@@ -3,6 +3,7 @@ package gate
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
@@ -21,6 +22,9 @@ type trial struct {
 	testedAt  Watcher   // its connection; zero while it has none
 	triesLeft int       // zero once a proxy has withheld a row, so no further one gets it
 
+	homeTries bool          // a proxy of the home counts
+	vacantAt  time.Duration // when none last did; the foreign proxy gets no later row
+
 	// Who does not load the app, by name. A foreign proxy speaks for all of its home, which have the same pools.
 	unconcerned      map[string]bool
 	unconcernedHomes map[fleet.Region]bool
@@ -32,6 +36,16 @@ func newTrial() trial { return trial{triesLeft: foreignTries} }
 func (t *trial) hasFailed(p *proxies) bool {
 	_, isAway := p.away[t.tester]
 	return t.triesLeft < foreignTries || isAway
+}
+
+// mayBeFixed must be called when a version has stopped waiting. If no proxy is left to try the app's
+// other rows, one more may, or the fix would wait for an operator.
+func (a *app) mayBeFixed() {
+	if len(a.rows) == 0 {
+		a.triesLeft = foreignTries
+	} else if a.tester == "" {
+		a.triesLeft = max(a.triesLeft, 1)
+	}
 }
 
 // Settle decides who tries the rows that have changed, and passes those that nobody can try.
@@ -66,11 +80,25 @@ func (g *Gate) settle(a *app) {
 		a.tester = ""
 		a.triesLeft = max(a.triesLeft-1, 0)
 	}
+	g.noteHome(a, homeTries)
 	if !homeTries && a.tester == "" && a.triesLeft > 0 && !g.chooseTester(a) && a.triesLeft == foreignTries {
 		g.passAll(a)
 		return
 	}
 	g.setTrial(a, atHome, g.proxies.connectionOf(a.tester))
+}
+
+// noteHome gives the foreign proxy all rows while no proxy of the home counts.
+func (g *Gate) noteHome(a *app, homeTries bool) {
+	if !homeTries {
+		a.vacantAt = g.now
+	}
+	if a.homeTries && !homeTries {
+		for _, k := range a.keys() {
+			g.watchers.Resend(a.name, k, a.testedAt)
+		}
+	}
+	a.homeTries = homeTries
 }
 
 func (g *Gate) passAll(a *app) {
