@@ -151,11 +151,11 @@ func (c *Client) Changed() <-chan struct{} { return *c.changed.Load() }
 
 // install makes the apps that changed visible to Lookup.
 func (c *Client) install() {
-	c.journal.write()
 	c.probes.step()
 	ready := c.core.Ready()
 	routes := c.core.Routes.Table(time.Now())
 	ready = c.core.AfterRoutes(ready)
+	c.journal.write()
 	rerouted := routes != c.table.routes.Load()
 	c.table.replace(ready, routes)
 	c.showHome()

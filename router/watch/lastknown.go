@@ -20,6 +20,7 @@ type LastKnown struct {
 	App      fleet.App
 	At       instant.Instant  // when they were last confirmed
 	Machines []packed.Machine // sorted by worker and id
+	Untried  bool             // one of them has passed without a survival: see gate.Version
 }
 
 // Size estimates the memory of the app in bytes. It takes less in a file.
@@ -126,6 +127,7 @@ func (r *Region) lastMachines(it *interest) LastKnown {
 	for e := range it.machines.all() {
 		if m, _ := r.Gate.Shown(0, it.app, keyOf(e.Machine), e.Machine); m != packed.None {
 			l.Machines = append(l.Machines, m)
+			l.Untried = l.Untried || e.Untried
 		}
 	}
 	return l

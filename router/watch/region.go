@@ -143,7 +143,7 @@ func (r *Region) interest(app fleet.App) *interest {
 	last := r.lastKnown.take(app)
 	it := &interest{app: app, marks: r.follower.Recall(app), confirmedAt: last.At, everComplete: len(last.Machines) > 0}
 	for _, m := range last.Machines {
-		it.machines.insert(placeOf(keyOf(m))).Machine = m
+		*it.machines.insert(placeOf(keyOf(m))) = entry{Machine: m, Untried: last.Untried}
 	}
 	r.interests[app] = it
 	r.request(it)

@@ -88,6 +88,7 @@ func (s store) Set(k Key, next row) {
 			next.Digest = content.DigestOf(next.Machine.Unpack())
 		}
 		e.Digest, visibleAbroad = r.Gate.Change(s.it.app, k, before, entry(next), !s.it.synced)
+		e.Untried = before.Untried
 	}
 	for _, sub := range s.it.subscribers {
 		if visibleAbroad || r.outboxes.isUngated(sub) {
@@ -128,8 +129,9 @@ func (b border) Resend(app fleet.App, k Key, to ...Subscriber) {
 	}
 }
 
-func (b border) Pass(app fleet.App, k Key, except Subscriber) {
+func (b border) Pass(app fleet.App, k Key, except Subscriber, untried bool) {
 	it := b.r.interests[app]
+	it.machines.find(placeOf(k)).Untried = untried
 	for _, sub := range it.subscribers {
 		if sub != except && !b.r.outboxes.isUngated(sub) {
 			b.r.outboxes.change(it, sub, k, false)
@@ -156,5 +158,5 @@ func (r *Region) shown(it *interest, sub Subscriber, k Key) (m, newest packed.Ma
 		return e.Machine, e.Machine, false
 	}
 	m, onTrial = r.Gate.Shown(sub, it.app, k, e.Machine)
-	return m, e.Machine, onTrial
+	return m, e.Machine, onTrial || e.Untried
 }

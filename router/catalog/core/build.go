@@ -19,6 +19,7 @@ func (c *Core) Ready() map[string]*App {
 	out := make(map[string]*App, len(c.dirty))
 	for name := range c.dirty { // in any order
 		out[name] = c.build(name)
+		c.Trials.PoolChanged(name, c.now)
 	}
 	if clear(c.dirty); len(out) > 8 {
 		c.dirty = map[string]struct{}{} // a map keeps its size, and each later call would read all of it

@@ -144,7 +144,8 @@ func (a *Asker) takeAnswered(topic Topic) (rows []*routerv1.RowVersion) {
 	t := a.trials
 	for _, k := range slices.SortedFunc(maps.Keys(a.open[topic]), follow.Compare) {
 		row := Row{topic, k}
-		if digest := a.open[topic][k]; !t.Has(row) && t.cfg.Catalog.Served(row).Digest.Covers(digest) {
+		isOver := !t.Has(row) || t.get(row).unused && t.untested[topic]
+		if digest := a.open[topic][k]; isOver && t.cfg.Catalog.Served(row).Digest.Covers(digest) {
 			rows = append(rows, &routerv1.RowVersion{Worker: string(k.Worker), Id: string(k.ID), Digest: uint32(digest)})
 			delete(a.open[topic], k)
 		}

@@ -200,7 +200,10 @@ func (t *Trials) judge(e *entry, r Result) {
 	switch {
 	case r.Failure != "" || slices.Contains(r.Refused, topic) || slices.Contains(r.Refused, Topic{App: topic.App}):
 		e.passed = false
-	case slices.Contains(r.Untested, topic.App) || !t.cfg.Catalog.Uses(topic):
+	case !t.cfg.Catalog.Uses(topic):
+		t.putAside(e)
+		return
+	case slices.Contains(r.Untested, topic.App):
 		t.untested[topic] = true
 		t.End(e.row)
 		t.tellAskers(topic)

@@ -68,9 +68,10 @@ type Trials struct {
 	entries  map[Topic]map[follow.Key]*entry // no inner map is empty
 	count    int                             // of all entries
 	withheld map[*entry]struct{}
-	untested map[Topic]bool // its last rows have left the trial without a test
-	former   map[Row]*entry // the last entry with a death that each row has had before its present one
-	loaded   bool           // see TakeLoaded
+	untested map[Topic]bool      // its last rows have left the trial without a test
+	former   map[Row]*entry      // the last entry with a death that each row has had before its present one
+	unused   map[string][]string // for each app, the regions that may have unused entries
+	loaded   bool                // see TakeLoaded
 
 	check   checker
 	retries retries
@@ -88,6 +89,7 @@ type entry struct {
 	deaths   uint8
 	failures uint8 // of checks
 	passed   bool  // it has passed its first check
+	unused   bool  // its trial rests until a pool has it
 	fromFile bool  // newest.Data is from the last-good file, and may not be what the digest stands for
 }
 
@@ -95,7 +97,7 @@ type entry struct {
 func New(cfg Config) *Trials {
 	return &Trials{
 		cfg: cfg, entries: map[Topic]map[follow.Key]*entry{}, withheld: map[*entry]struct{}{}, untested: map[Topic]bool{},
-		former: map[Row]*entry{}, check: checker{hasProxy: cfg.Checks},
+		former: map[Row]*entry{}, unused: map[string][]string{}, check: checker{hasProxy: cfg.Checks},
 	}
 }
 
@@ -114,7 +116,7 @@ func (t *Trials) isWithheld(e *entry) bool {
 
 // isOpen reports whether the proxy has loaded an entry's row, and has not survived it yet.
 func (t *Trials) isOpen(e *entry) bool {
-	return t.get(e.row) == e && e.newest.Data != "" && !t.isWithheld(e)
+	return t.get(e.row) == e && e.newest.Data != "" && !e.unused && !t.isWithheld(e)
 }
 
 // Offer takes a source's version of a row, and returns the version to serve. One without a digest has
@@ -194,6 +196,7 @@ func (t *Trials) retire(e *entry) {
 // open begins a try.
 func (t *Trials) open(e entry) {
 	e.passed = false
+	e.unused = false
 	t.put(&e)
 	if e.newest.Data != "" {
 		t.loaded = true

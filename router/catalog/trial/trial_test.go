@@ -19,18 +19,19 @@ import (
 // proxy is a process with trials. A row's data is its content, and a stand-in has the previous one.
 type proxy struct {
 	*trial.Trials
-	t       *testing.T
-	now     time.Time
-	source  map[trial.Row]trial.Version // what its region has
-	served  map[trial.Row]trial.Version
-	journal []byte
-	deaths  int
+	t               *testing.T
+	now             time.Time
+	source          map[trial.Row]trial.Version // what its region has
+	served          map[trial.Row]trial.Version
+	journal         []byte
+	deaths          int
+	isHealthyAtHome bool
 }
 
 func (p *proxy) Served(row trial.Row) trial.Version   { return p.served[row] }
 func (p *proxy) Serve(row trial.Row, v trial.Version) { p.served[row] = v }
 func (*proxy) StandIn(previous, _ string) string      { return cmp.Or(previous, "idle") }
-func (*proxy) Uses(trial.Topic) bool                  { return true }
+func (p *proxy) Uses(trial.Topic) bool                { return !p.isHealthyAtHome }
 
 func newProxy(t *testing.T) *proxy {
 	p := &proxy{t: t, now: time.Unix(1e9, 0), source: map[trial.Row]trial.Version{}, served: map[trial.Row]trial.Version{}}
@@ -224,6 +225,22 @@ func TestARowThatAProxyStartsWithStaysOnTrialWithoutASource(t *testing.T) {
 	p.start()
 	p.run(time.Minute, crashes)
 	if p.deaths != 1 {
+		t.Errorf("it has died %d times", p.deaths)
+	}
+}
+
+func TestARowThatNoPoolHasIsTriedAtTheFirstSpill(t *testing.T) {
+	p := newProxy(t)
+	p.isHealthyAtHome = true
+	p.publish("web", "bad")
+	p.run(time.Minute, passes)
+	if got := answerOf(p.ask("web")); got != "untested" {
+		t.Fatalf("the answer is %s", got)
+	}
+	p.isHealthyAtHome = false
+	p.PoolChanged("web", p.now)
+	p.run(time.Minute, crashes)
+	if p.deaths != 2 {
 		t.Errorf("it has died %d times", p.deaths)
 	}
 }

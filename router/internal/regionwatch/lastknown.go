@@ -22,10 +22,10 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
-// Format of the file: a line that names the format; the fleet; for each region its apps,
-// each with its time and its machines; removalsMagic and each region's number for
-// Set.NoteRemoval; marksMagic and each region's marks; bytes that readers skip; and a checksum of
-// everything before. Every list is preceded by its length. The numbers and marks may be absent.
+// Format of the file: a line that names the format; the fleet; for each region its apps, each with its time
+// and its machines; removalsMagic and each region's number for Set.NoteRemoval; marksMagic, and for each region
+// its marks and a flag for each app that is untried; bytes that readers skip; and a checksum of everything
+// before. Every list but the flags is preceded by its length. The parts that begin with a line may be absent.
 const (
 	machinesMagic = "firebreak machines 1\n"
 	removalsMagic = "removals\n"
@@ -89,6 +89,12 @@ func encodeMachines(fleetName string, f machinesFile) []byte {
 	b = append(b, marksMagic...)
 	for _, name := range slices.Sorted(maps.Keys(regions)) {
 		b = varint.AppendString(b, string(regions[name].Marks))
+		for _, l := range newestApps(regions[name].Apps, room-len(regions[name].Marks)) {
+			b = append(b, 0)
+			if l.Untried {
+				b[len(b)-1] = 1
+			}
+		}
 	}
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
 }
@@ -172,6 +178,9 @@ func decodeMachines(data []byte, fleetName string, now instant.Instant) (machine
 		d.Rest = rest
 		for _, name := range slices.Sorted(maps.Keys(out.regions)) {
 			out.regions[name] = watch.Saved{Apps: out.regions[name].Apps, Marks: []byte(d.String())}
+			for i := range out.regions[name].Apps {
+				out.regions[name].Apps[i].Untried = d.Uvarint() == 1
+			}
 		}
 	}
 	if d.Err != nil {

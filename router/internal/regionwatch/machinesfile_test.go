@@ -29,7 +29,7 @@ func packAll(machines ...*regionv1.Machine) (out []packed.Machine) {
 func machinesBody() []byte {
 	two := packAll(&regionv1.Machine{Id: "m1"}, &regionv1.Machine{Id: "m2"})
 	file := encodeMachines("test", machinesFile{regions: map[fleet.Region]watch.Saved{
-		"iad": {Apps: []watch.LastKnown{{App: "web", Machines: two}, {App: "api", Machines: two}}, Marks: []byte("some")},
+		"iad": {Apps: []watch.LastKnown{{App: "web", Machines: two}, {App: "api", Machines: two, Untried: true}}, Marks: []byte("some")},
 		"ams": {Apps: []watch.LastKnown{{App: "web", Machines: two}}},
 	}, removals: map[fleet.Region]int64{"iad": 7}})
 	return file[:len(file)-8]
@@ -52,7 +52,7 @@ func TestTheFileOfMachinesKeepsItsBytes(t *testing.T) {
 		regions:  map[fleet.Region]watch.Saved{"iad": {Apps: []watch.LastKnown{web}, Marks: []byte("some")}},
 		removals: map[fleet.Region]int64{"lax": 7},
 	})
-	if !bytes.Equal(got, sealed([]byte(storedMachines+storedRemovals+"marks 1\n\x04some"))) {
+	if !bytes.Equal(got, sealed([]byte(storedMachines+storedRemovals+"marks 1\n\x04some\x00"))) {
 		t.Errorf("got %q", got)
 	}
 }
@@ -62,11 +62,11 @@ func TestAStoredFileOpensWhateverFollowsItsMachines(t *testing.T) {
 		removal int64
 		marks   string
 	}{
-		"":                                   {},
-		"\x02":                               {},
-		storedPositions:                      {},
-		storedRemovals + storedPositions:     {removal: 7},
-		storedRemovals + "marks 1\n\x04some": {7, "some"},
+		"":                                       {},
+		"\x02":                                   {},
+		storedPositions:                          {},
+		storedRemovals + storedPositions:         {removal: 7},
+		storedRemovals + "marks 1\n\x04some\x00": {7, "some"},
 	} {
 		got, err := decodeMachines(sealed([]byte(storedMachines+rest)), "test", instant.Instant{})
 		iad := got.regions["iad"]

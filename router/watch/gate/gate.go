@@ -32,13 +32,17 @@ type Watcher uint64
 type Version struct {
 	Machine packed.Machine
 	Digest  content.Digest // of what has passed, or needs to; zero until the gate has needed it
+
+	// Untried says that the content has passed without a survival. Each proxy then tries it for itself, and
+	// so can withhold it. The region keeps this field.
+	Untried bool
 }
 
 // Watchers is the region's side of a gate. Its methods do not call the gate.
 type Watchers interface {
-	Of(fleet.App) []Watcher                            // that watch the app in this region
-	Resend(app fleet.App, k follow.Key, to ...Watcher) // the result of Shown has changed for these
-	Pass(app fleet.App, k follow.Key, except Watcher)  // likewise, for all but one
+	Of(fleet.App) []Watcher                                         // that watch the app in this region
+	Resend(app fleet.App, k follow.Key, to ...Watcher)              // the result of Shown has changed for these
+	Pass(app fleet.App, k follow.Key, except Watcher, untried bool) // likewise, for all but one; see Version.Untried
 	StatusChanged(fleet.App)
 	Wake(Watcher) // TakeQuestions has something
 }
@@ -160,13 +164,13 @@ func (g *Gate) End(name fleet.App, k follow.Key) {
 	}
 }
 
-func (g *Gate) pass(a *app, k follow.Key) {
+func (g *Gate) pass(a *app, k follow.Key, untried bool) {
 	var hasIt Watcher
 	if _, onTrial := g.Shown(a.testedAt, a.name, k, packed.None); onTrial {
 		hasIt = a.testedAt
 	}
 	g.End(a.name, k)
-	g.watchers.Pass(a.name, k, hasIt)
+	g.watchers.Pass(a.name, k, hasIt, untried)
 }
 
 func (g *Gate) app(name fleet.App) *app {

@@ -41,10 +41,10 @@ type border struct {
 func (*border) Of(fleet.App) []gate.Watcher {
 	return []gate.Watcher{home1, home2, abroad1, abroad2, bystander}
 }
-func (*border) Resend(fleet.App, follow.Key, ...gate.Watcher) {}
-func (*border) Pass(fleet.App, follow.Key, gate.Watcher)      {}
-func (*border) StatusChanged(fleet.App)                       {}
-func (*border) Wake(gate.Watcher)                             {}
+func (*border) Resend(fleet.App, follow.Key, ...gate.Watcher)  {}
+func (*border) Pass(fleet.App, follow.Key, gate.Watcher, bool) {}
+func (*border) StatusChanged(fleet.App)                        {}
+func (*border) Wake(gate.Watcher)                              {}
 
 func newBorder(t *testing.T, proxies ...gate.Watcher) *border {
 	b := &border{t: t}

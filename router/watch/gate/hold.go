@@ -127,7 +127,7 @@ func (g *Gate) Release(k follow.Key) []Hold {
 	holds := g.holdsOf(k)
 	for _, h := range holds {
 		if a := g.apps[h.App]; a.row(h.Key) != nil {
-			g.pass(a, h.Key)
+			g.pass(a, h.Key, true)
 		}
 	}
 	return holds

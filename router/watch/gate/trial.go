@@ -104,7 +104,7 @@ func (g *Gate) noteHome(a *app, homeTries bool) {
 func (g *Gate) passAll(a *app) {
 	for _, k := range a.keys() {
 		if g.mayPass(a, k) {
-			g.pass(a, k)
+			g.pass(a, k, !g.off)
 		}
 	}
 }
@@ -231,7 +231,7 @@ func (g *Gate) Answer(w Watcher, name fleet.App, survived []RowVersion, untested
 	}
 	for _, one := range survived {
 		if r := a.rows[one.Key]; r != nil && one.Digest.Covers(r.newest.Digest) && g.mayPass(a, one.Key) {
-			g.pass(a, one.Key)
+			g.pass(a, one.Key, false)
 			delete(p.questions[name], one.Key) // it has answered
 		}
 	}

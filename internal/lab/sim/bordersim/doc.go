@@ -15,8 +15,8 @@
 //
 // They excuse the following, and TestSeeds logs how often each occurs:
 //
-//   - 1, 2: the row's region has no checking proxy, and no foreign pool has the row at its trial. It then
-//     passes untried, and no proxy withholds it.
+//   - 1: the row's region has no checking proxy, and no foreign pool has the row at its trial. It then
+//     passes untried, and each proxy tries it for itself at a spill.
 //   - 1: a second foreign proxy gets the row, once the first has stayed away from the router for 30 s, or if
 //     the router has restarted, or the row has slept.
 //   - 2: a hang does not count if its row has ended or been withdrawn before the process exits.

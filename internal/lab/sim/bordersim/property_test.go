@@ -112,7 +112,7 @@ func (p *proxy) noteDeath(cause *content) {
 		return // it has left its trial, so it gets no strike
 	}
 	p.history.deaths[cause]++
-	if p.history.deaths[cause] > 2 && !cause.untried {
+	if p.history.deaths[cause] > 2 {
 		p.failf("third death: %s dies of %v", p.name, cause)
 	}
 }

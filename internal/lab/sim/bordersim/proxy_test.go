@@ -285,8 +285,8 @@ func (p *proxy) tick() {
 }
 
 func (p *proxy) install() {
-	p.writeJournal()
 	ready := p.core.Ready()
+	p.writeJournal()
 	for _, name := range slices.Sorted(maps.Keys(ready)) {
 		before := p.known[name]
 		p.loaded[name] = nil

@@ -80,7 +80,7 @@ func live(seed uint64) (*world, error) {
 		}
 		w.wait(pick(w, 0, 2*ms, 30*ms, 300*ms, sec, 3*sec))
 	}
-	w.endUntriedRows()
+	w.wait(max(w.troubledUntil-w.Now(), 0) + 45*sec)
 	w.calm()
 	w.checkConverged("with bad rows", w.mayWait)
 	w.repair()
@@ -91,27 +91,6 @@ func live(seed uint64) (*world, error) {
 		}
 	}
 	return w, w.Run(w.Now())
-}
-
-// endUntriedRows is a person who ends the bad rows that have passed without a trial, and restarts their victims.
-// No proxy has them on trial, so none withholds them.
-func (w *world) endUntriedRows() {
-	w.wait(max(w.troubledUntil-w.Now(), 0) + 35*sec)
-	for _, r := range w.regions {
-		for _, app := range apps {
-			r.end(slices.DeleteFunc(r.machines(app), func(m write) bool { return m.harm == harmless || !m.untried })...)
-		}
-	}
-	w.wait(10 * sec)
-	for _, p := range w.proxies {
-		if p.hungBy != nil && p.hungBy.untried {
-			p.shutDown(sec)
-		}
-		if slices.ContainsFunc(slices.Collect(maps.Keys(p.history.deaths)), func(c *content) bool { return c.untried }) {
-			p.lastGood = nil // or it would die of the file's rows before it hears of their end
-			clear(p.history.savedFloors)
-		}
-	}
 }
 
 // calm waits until nothing has died or been broken for a while.
