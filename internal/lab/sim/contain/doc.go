@@ -82,9 +82,12 @@
 //   - A foreign claim marks a copy as contested. So forged-claims compares watches and catalogs
 //     without the marks, and counts them.
 //   - For a proxy that watches all apps, a router queries r1 about each new app of r0 while r1
-//     has not confirmed its own list, for at most 100 apps a second. Those messages are not compared.
+//     has not confirmed its own list, for at most 100 apps a second. It also does so for an app
+//     that the directory has nowhere. Its messages about apps that only r0 has run are not compared.
 //   - A lookup asks every region about an app that the directory has nowhere. So r1 gets such questions
 //     once r0 has lost an app, at most 50 a second from each router. They are counted, but not sent.
+//   - The proxies of all regions share a router's watch of an app. So r0 can move the end of that watch in r1,
+//     once the app has left r1. At the router for edges, these ends are not compared.
 //   - A catalog lists each address and port of an app once. Without a home, a row of r0 with the
 //     address and port of a machine in r1 can replace that endpoint. Forged claims therefore use
 //     their own addresses. TestForeignRowWithTheSameAddressReplacesAnEndpoint shows the limit.

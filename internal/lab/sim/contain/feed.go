@@ -169,6 +169,9 @@ func (f *feed) sendPacket() {
 // recordRequest records a request of the router. It leaves out the id of the interest,
 // because all apps share that sequence.
 func (f *feed) recordRequest(req *regionv1.WatchRequest) {
+	if f.router.forEdges && req.GetAdd() == nil {
+		return // see "What crosses regions"
+	}
 	app := f.apps[req.GetRemove()]
 	what := "ends its watch of"
 	add := proto.CloneOf(req.GetAdd())
@@ -190,9 +193,9 @@ func (f *feed) recordResponse(msg *regionv1.WatchResponse) {
 }
 
 // record leaves out the apps that only the faulted region has. For a proxy that watches all apps, a router asks
-// every region about a new one, unless that region has confirmed its own list.
+// every region about a new one, unless that region has confirmed its own list, and about one that has ended.
 func (f *feed) record(s stream, app fleet.App, what string, m proto.Message) {
-	if f.router.forEdges && app != "" && !slices.Contains(apps, app) {
+	if f.router.forEdges && app != "" && (app == "only-r0" || !slices.Contains(apps, app)) {
 		return
 	}
 	f.router.world.noteMessage(s, observed, f.router.name, fmt.Sprintf("%s %q at %s", what, app, f.stream.Name), m)

@@ -86,11 +86,13 @@ func (w *world) startReaders() {
 	for _, region := range []fleet.Region{faulted, observed, observed} {
 		add(plain, region, "")
 	}
-	forEdges := newRouter(w, "router-2", true)
-	for _, region := range []fleet.Region{faulted, faulted, observed, observed} {
-		add(forEdges, region, region)
-	}
-	add(forEdges, observed, "") // it shows when rows leave their region
+	w.After(7*ms, nil, func() { // two routers that act at the same instant have no order to compare
+		forEdges := newRouter(w, "router-2", true)
+		for _, region := range []fleet.Region{faulted, faulted, observed, observed} {
+			add(forEdges, region, region)
+		}
+		add(forEdges, observed, "") // it shows when rows leave their region
+	})
 	w.every(250*ms, newClient(w).ask)
 }
 
