@@ -25,6 +25,7 @@ type checker struct {
 
 	running bool
 	covers  []*entry
+	beganAt time.Time
 	ranFor  time.Duration
 	seenAt  time.Time // when ranFor was last raised
 	lateAt  time.Time // zero unless the running check is late
@@ -88,7 +89,7 @@ func (t *Trials) Next() time.Time {
 	default:
 		times = append(times, c.nextAt)
 	}
-	if at, found := t.nextRetry(); found {
+	if at, found := t.nextRetry(); found && !c.running {
 		times = append(times, at)
 	}
 	return slices.MinFunc(times, time.Time.Compare)
@@ -100,7 +101,6 @@ func (t *Trials) hangLimit() time.Duration { return max(patience.Hang, 6*t.cfg.W
 // Tick lets time pass. It reports whether the check has just been found to hang in a trial.
 func (t *Trials) Tick(now time.Time) (hangs bool) {
 	t.now = now
-	t.retry()
 	c := &t.check
 	if !c.running || c.ranFor >= t.hangLimit() {
 		return false
@@ -143,11 +143,12 @@ func (t *Trials) Begin(now time.Time) (apps []string, due bool) {
 		c.first = nil
 		c.later = nil
 	}
-	if len(names) == 0 && now.Before(c.nextAt) {
+	if len(names) == 0 && now.Before(c.nextAt) && !t.isRetryDue(now) {
 		return nil, false
 	}
 	c.running = true
 	c.nextAt = now
+	c.beganAt = now
 	c.ranFor = 0
 	c.seenAt = now
 	return slices.Sorted(maps.Keys(names)), true
@@ -192,6 +193,9 @@ func (t *Trials) Finish(r Result, now time.Time) {
 	}
 	c.covers = nil
 	c.inTrial = c.inTrial && len(c.first)+len(c.later) > 0
+	if t.isRetryDue(c.beganAt) {
+		t.retry()
+	}
 }
 
 // judge takes an entry one step further, or lets it wait for another check.

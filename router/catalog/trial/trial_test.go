@@ -3,6 +3,7 @@ package trial_test
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -179,14 +180,19 @@ func TestABadRowKillsAProxyTwiceAndTakesNoOtherAppWithIt(t *testing.T) {
 			p := newProxy(t)
 			p.publish("shop", "v1")
 			p.run(2*time.Second, c)
-			p.publish("api", "v1")
+			others := []string{"api", "web"}
+			for i := range 20 {
+				others = append(others, fmt.Sprint("job", i), fmt.Sprint("site", i))
+			}
 			p.publish("shop", "bad")
-			p.publish("web", "v1")
+			for _, app := range others {
+				p.publish(app, "v1")
+			}
 			p.run(time.Hour, c)
 			if p.deaths != 2 || answerOf(p.ask("shop")) != "none" {
 				t.Fatalf("it has died %d times, or vouches for the row", p.deaths)
 			}
-			for _, app := range []string{"api", "shop", "web"} {
+			for _, app := range append(others, "shop") {
 				p.want("in the end", app, "v1")
 			}
 			p.publish("shop", "v2")
