@@ -5414,9 +5414,8 @@ type WatchInterest struct {
 	//	*WatchInterest_RoutedApps
 	//	*WatchInterest_AppNames
 	What          isWatchInterest_What `protobuf_oneof:"what"`
-	Position      []byte               `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`                           // resume after this position; empty means from a snapshot
-	After         *After               `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`                                 // begin once this node has these points; else it is refused
-	ChangesOnly   bool                 `protobuf:"varint,7,opt,name=changes_only,json=changesOnly,proto3" json:"changes_only,omitempty"` // if the position is lost, the interest ends with its resync
+	Position      []byte               `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"` // resume after this position; empty means from a snapshot
+	After         *After               `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`       // begin once this node has these points; else it is refused
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5522,13 +5521,6 @@ func (x *WatchInterest) GetAfter() *After {
 		return x.After
 	}
 	return nil
-}
-
-func (x *WatchInterest) GetChangesOnly() bool {
-	if x != nil {
-		return x.ChangesOnly
-	}
-	return false
 }
 
 type isWatchInterest_What interface {
@@ -9303,7 +9295,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12)\n" +
 	"\x10worker_positions\x18\x03 \x01(\bR\x0fworkerPositions\x12\x18\n" +
-	"\abundles\x18\x04 \x01(\bR\abundlesJ\x04\b\x02\x10\x03R\x04ring\"\xb9\x02\n" +
+	"\abundles\x18\x04 \x01(\bR\abundlesJ\x04\b\x02\x10\x03R\x04ring\"\xaa\x02\n" +
 	"\rWatchInterest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x03app\x18\x02 \x01(\tH\x00R\x03app\x12\x16\n" +
@@ -9313,9 +9305,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"routedApps\x12\x1d\n" +
 	"\tapp_names\x18\t \x01(\bH\x00R\bappNames\x12\x1a\n" +
 	"\bposition\x18\x05 \x01(\fR\bposition\x120\n" +
-	"\x05after\x18\x06 \x01(\v2\x1a.firebreak.region.v1.AfterR\x05after\x12!\n" +
-	"\fchanges_only\x18\a \x01(\bR\vchangesOnlyB\x06\n" +
-	"\x04what\"O\n" +
+	"\x05after\x18\x06 \x01(\v2\x1a.firebreak.region.v1.AfterR\x05afterB\x06\n" +
+	"\x04whatJ\x04\b\a\x10\bR\fchanges_only\"O\n" +
 	"\bWatchKey\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12-\n" +
 	"\x03key\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x03key\"\xc1\a\n" +
