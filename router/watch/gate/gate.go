@@ -141,9 +141,8 @@ func (g *Gate) Change(name fleet.App, k follow.Key, before, newest Version, inLi
 		r.since = old.since
 		r.inList = old.inList
 	}
-	if old != nil && !old.newest.Digest.Same(newest.Digest) {
-		a.put(k, nil)
-		a.mayBeFixed()
+	if old != nil && !old.newest.Digest.Same(newest.Digest) && len(a.rows) == 1 { // nothing of a failed trial is left
+		a.triesLeft = foreignTries
 	}
 	a.put(k, r)
 	a.reviewDenial(k, newest.Digest)
@@ -158,7 +157,6 @@ func (g *Gate) End(name fleet.App, k follow.Key) {
 	if a := g.apps[name]; a.row(k) != nil {
 		a.put(k, nil)
 		delete(a.denied, k)
-		a.mayBeFixed()
 		g.askAgain(a, k)
 		g.forgetIfDone(a)
 	}

@@ -233,3 +233,24 @@ func TestTheControlFileHoldsAnAppEvenWithoutProxies(t *testing.T) {
 	b.wait(0)
 	b.wantAt("afterwards", "v1", everybody...)
 }
+
+func TestOtherRowsThatComeAndGoSendABadRowToNoThirdProxy(t *testing.T) {
+	b := newBorder(t, abroad1)
+	b.publish("bad", false)
+	for _, w := range []gate.Watcher{abroad1, abroad2} {
+		b.connect(w)
+		b.wantAt("in its trial", "bad", w)
+		b.crash(w)
+		b.wait(patience.Return)
+	}
+	b.connect(bystander)
+	m := &regionv1.Machine{Worker: "w1", Id: "m2", Routable: true}
+	other := gate.Version{Digest: content.DigestOf(m)}
+	other.Machine, _ = packed.Pack(m)
+	b.Change("web", follow.Key{Worker: "w1", ID: "m2"}, gate.Version{}, other, false)
+	b.End("web", follow.Key{Worker: "w1", ID: "m2"})
+	b.wait(0)
+	b.wantAt("after another row has ended", "bad")
+	b.publish("fixed", false)
+	b.wantAt("after its own change", "fixed", bystander)
+}

@@ -17,7 +17,7 @@ type Hold struct {
 	Region fleet.Region
 	App    fleet.App
 	follow.Key
-	Proxies []string // that withhold it; if none does, those that should try it
+	Proxies []string // that withhold it; if none does, those that should try it. Holds may share it.
 	Since   time.Duration
 	Denied  bool // by an operator, or by the control file
 	AtHome  bool // the proxies of its home have got it
@@ -69,12 +69,17 @@ func (g *Gate) Holds() []Hold {
 			holds[name{row.App, row.Key}] = h
 		}
 	}
+	for name, h := range holds { // in any order
+		slices.Sort(h.Proxies)
+		h.Proxies = slices.Compact(h.Proxies)
+		holds[name] = h
+	}
 	for _, a := range g.apps { // in any order
 		testers := g.testers(a)
 		for k, r := range a.rows { // in any order
 			h, isWithheld := holds[name{a.name, k}]
 			if !isWithheld {
-				h = Hold{Region: g.region, App: a.name, Key: k, Proxies: slices.Clone(testers), Since: r.since, AtHome: a.tester == ""}
+				h = Hold{Region: g.region, App: a.name, Key: k, Proxies: testers, Since: r.since, AtHome: a.tester == ""}
 			}
 			h.Waits = true
 			h.Denied = !g.mayPass(a, k)
@@ -83,12 +88,7 @@ func (g *Gate) Holds() []Hold {
 			}
 		}
 	}
-	out := slices.SortedFunc(maps.Values(holds), func(a, b Hold) int { return cmp.Or(cmp.Compare(a.App, b.App), follow.Compare(a.Key, b.Key)) })
-	for i := range out {
-		slices.Sort(out[i].Proxies)
-		out[i].Proxies = slices.Compact(out[i].Proxies)
-	}
-	return out
+	return slices.SortedFunc(maps.Values(holds), func(a, b Hold) int { return cmp.Or(cmp.Compare(a.App, b.App), follow.Compare(a.Key, b.Key)) })
 }
 
 // testers returns the names of the proxies for which an app's rows wait.

@@ -17,7 +17,7 @@ const foreignTries = 2
 
 // trial says who tries the rows of an app.
 type trial struct {
-	asked     []Watcher // they have a question about each row that may pass
+	asked     []Watcher // sorted; they have a question about each row that may pass
 	tester    string    // name of the foreign proxy that goes first; empty for none
 	testedAt  Watcher   // its connection; zero while it has none
 	triesLeft int       // zero once a proxy has withheld a row, so no further one gets it
@@ -36,16 +36,6 @@ func newTrial() trial { return trial{triesLeft: foreignTries} }
 func (t *trial) hasFailed(p *proxies) bool {
 	_, isAway := p.away[t.tester]
 	return t.triesLeft < foreignTries || isAway
-}
-
-// mayBeFixed must be called when a version has stopped waiting. If no proxy is left to try the app's
-// other rows, one more may, or the fix would wait for an operator.
-func (a *app) mayBeFixed() {
-	if len(a.rows) == 0 {
-		a.triesLeft = foreignTries
-	} else if a.tester == "" {
-		a.triesLeft = max(a.triesLeft, 1)
-	}
 }
 
 // Settle decides who tries the rows that have changed, and passes those that nobody can try.
@@ -144,10 +134,13 @@ func (g *Gate) setTrial(a *app, asked []Watcher, tester Watcher) {
 	if tester != 0 {
 		asked = append(asked, tester)
 	}
+	slices.Sort(asked)
 	before := a.asked
 	a.asked = asked
 	for _, w := range slices.Concat(before, asked) {
-		if p := g.proxies.connected[w]; p != nil && slices.Contains(before, w) != slices.Contains(asked, w) {
+		_, wasAsked := slices.BinarySearch(before, w)
+		_, isAsked := slices.BinarySearch(asked, w)
+		if p := g.proxies.connected[w]; p != nil && wasAsked != isAsked {
 			for k := range a.rows { // in any order
 				g.queue(p, a.name, k)
 			}
