@@ -48,7 +48,6 @@ func (c *Client) drive(ctx context.Context) {
 	}
 	defer d.ticker.Stop()
 	c.journal.open(c.cfg.Dir)
-	defer c.journal.close()
 	c.core.Tick(time.Now())
 	d.checker.notePauses()
 	d.run(ctx)

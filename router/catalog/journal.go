@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -17,7 +18,7 @@ const journalFile = "catalog.trials"
 type journal struct {
 	trials  *trial.Trials
 	logger  *slog.Logger
-	file    *os.File // nil if there is none
+	path    string // empty if there is no file
 	failing bool
 }
 
@@ -29,37 +30,46 @@ func (j *journal) load(data []byte) error {
 	return nil
 }
 
-// open opens the file for this run. Its first write replaces the content.
+// open chooses the file for this run. Its first write replaces the content.
 func (j *journal) open(dir string) {
 	if dir == "" || !j.trials.Checks() {
 		return
 	}
 	j.trials.RewriteJournal()
-	err := os.MkdirAll(dir, 0o700)
-	if err == nil {
-		j.file, err = os.OpenFile(filepath.Join(dir, journalFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	}
-	j.note(err)
+	j.path = filepath.Join(dir, journalFile)
+	j.note(os.MkdirAll(dir, 0o700))
 }
 
 // write must be called before Lookup shows a change.
 func (j *journal) write() {
-	if j.file == nil {
+	if j.path == "" {
 		j.trials.RewriteJournal() // so it keeps no records
 		return
 	}
-	data, replace := j.trials.TakeJournal()
-	if len(data) == 0 {
-		return
+	switch data, replace := j.trials.TakeJournal(); {
+	case replace:
+		j.note(j.replace(data))
+	case len(data) > 0:
+		j.note(j.append(data))
 	}
-	var err error
-	if replace {
-		err = j.file.Truncate(0)
+}
+
+// replace keeps the old content if it fails, or if the process dies meanwhile.
+func (j *journal) replace(data []byte) error {
+	next := j.path + ".new"
+	if err := os.WriteFile(next, data, 0o600); err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = j.file.Write(data)
+	return os.Rename(next, j.path)
+}
+
+func (j *journal) append(data []byte) error {
+	f, err := os.OpenFile(j.path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
 	}
-	j.note(err)
+	_, err = f.Write(data)
+	return errors.Join(err, f.Close())
 }
 
 func (j *journal) note(err error) {
@@ -74,9 +84,7 @@ func (j *journal) note(err error) {
 
 // sync must be called before the last-good file is written, which may have rows on trial. Safe for concurrent use.
 func (j *journal) sync() {
-	if j.file != nil {
-		_ = j.file.Sync() // the write of the last-good file reports a broken disk
+	if f, err := os.Open(j.path); err == nil {
+		_ = errors.Join(f.Sync(), f.Close()) // the write of the last-good file reports a broken disk
 	}
 }
-
-func (j *journal) close() { _ = j.file.Close() } // it may be nil

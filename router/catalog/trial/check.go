@@ -196,6 +196,7 @@ func (t *Trials) Finish(r Result, now time.Time) {
 	if t.isRetryDue(c.beganAt) {
 		t.retry()
 	}
+	t.endMissing()
 }
 
 // judge takes an entry one step further, or lets it wait for another check.

@@ -103,6 +103,7 @@ func (t *Trials) Stop() {
 // after the catalog has loaded its rows. It ignores a last record that is cut off, and returns how many rows it withholds.
 func (t *Trials) Load(data []byte, now time.Time) (withheld int) {
 	t.now = now
+	t.restedAt = now
 	t.journal.outdated = true
 	records, isJournal := bytes.CutPrefix(data, []byte(magic))
 	var suspects []*entry

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/content"
 	"github.com/firebreak-dev/firebreak/router/follow"
 )
@@ -72,6 +73,7 @@ type Trials struct {
 	former   map[Row]*entry      // the last entry with a death that each row has had before its present one
 	unused   map[string][]string // for each app, the regions that may have unused entries
 	loaded   bool                // see TakeLoaded
+	restedAt time.Time           // when an entry has last lost its data; zero once endMissing has seen it
 
 	check   checker
 	retries retries
@@ -229,7 +231,20 @@ func (t *Trials) rest(e *entry) {
 		t.version++
 	}
 	e.newest.Data = ""
+	t.restedAt = t.now
 	t.record(e)
+}
+
+// endMissing ends the rows that no source has sent for long, since they may have ended while the proxy was
+// down. If one comes after all, its deaths still count.
+func (t *Trials) endMissing() {
+	if t.restedAt.IsZero() || t.now.Sub(t.restedAt) < patience.LostWrite {
+		return
+	}
+	t.restedAt = time.Time{}
+	for _, e := range t.sorted(func(e *entry) bool { return e.newest.Data == "" && t.cfg.Catalog.Served(e.row).Data == "" }) {
+		t.End(e.row)
+	}
 }
 
 // End must be called when a machine has ended.

@@ -315,3 +315,19 @@ func FuzzLoad(f *testing.F) {
 		}
 	})
 }
+
+func TestARowThatEndsWhileTheProxyIsDownIsForgottenButNotItsDeaths(t *testing.T) {
+	p := newProxy(t)
+	p.publish("web", "bad")
+	p.run(time.Minute, crashes)
+	clear(p.source)
+	clear(p.served)
+	p.start()
+	p.run(time.Minute, crashes)
+	if since := p.WithheldSince(); len(since) > 0 {
+		t.Errorf("the proxy withholds %v", since)
+	}
+	p.start()
+	p.publish("web", "bad")
+	p.want("when the row comes after all", "web", "idle")
+}
