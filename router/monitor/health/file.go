@@ -107,7 +107,7 @@ func (c *Collector) Decode(data []byte) error {
 	defer c.mu.Unlock()
 	for _, kept := range f.Regions {
 		r := c.region(kept.Name)
-		r.Known, r.Listed, r.Machines, r.answeredAt = kept.Known, kept.Listed, kept.Machines, c.orNow(kept.Answered)
+		r.Known, r.Listed, r.Machines, r.answeredAt = kept.Known, kept.Listed, kept.Machines, orNow(kept.Answered, c.cfg.Now())
 		r.Size = kept.Size
 		r.tables = kept.Tables
 		r.removal = kept.Removal
@@ -116,7 +116,7 @@ func (c *Collector) Decode(data []byte) error {
 		p := c.nameSeed(key{kept.Role, kept.Region, kept.Name}, kept.Address)
 		p.Address, p.Gateway, p.ShortLived, p.Router = cmp.Or(p.Address, kept.Address), kept.Gateway, kept.ShortLived, kept.Router
 		p.Reached, p.Reach, p.CertificateEnds, p.Joined = p.Reached || kept.Reached, kept.Reach, kept.CertificateEnds, kept.Joined
-		p.answeredAt, p.seenAt, p.leftAt = c.orNow(kept.Answered), fromUnixMS(kept.Seen), fromUnixMS(kept.Left)
+		p.answeredAt, p.seenAt, p.leftAt = orNow(kept.Answered, c.cfg.Now()), fromUnixMS(kept.Seen), fromUnixMS(kept.Left)
 		p.expiredAt = fromUnixMS(kept.Expired)
 		p.ending = kept.Ending
 		p.Unstarted = kept.Unstarted
@@ -127,9 +127,9 @@ func (c *Collector) Decode(data []byte) error {
 	return nil
 }
 
-func (c *Collector) orNow(ms int64) time.Time {
+func orNow(ms int64, now time.Time) time.Time {
 	if ms <= 0 {
-		return c.cfg.Now()
+		return now
 	}
 	return time.UnixMilli(ms)
 }
