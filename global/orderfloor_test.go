@@ -22,6 +22,7 @@ func TestANewOrderOutranksALostOneThatIsAheadOfTheClock(t *testing.T) {
 
 	g1.stop()
 	g1 = w.start("g1")
+	w.router(g1) // it waits until the node serves
 	operator := globalv1.NewOperatorServiceClient(w.operator(g1))
 	if _, err := operator.DrainRegion(t.Context(), &globalv1.DrainRegionRequest{Region: "iad"}); err != nil {
 		t.Fatal(err)

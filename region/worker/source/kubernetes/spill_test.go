@@ -53,12 +53,11 @@ func lookUp(rows map[string]*regionv1.Machine) []core.Endpoint {
 	c := core.New("")
 	c.Place.Home = "iad"
 	c.Connected()
-	step := map[string]func(*routerv1.WatchResponse, time.Time){"iad": c.StepHome, "fra": c.Step}
 	send := func(region string, row *regionv1.Machine) {
 		m := proto.CloneOf(row)
 		m.Current = true
 		m.Routable = m.State == regionv1.MachineState_MACHINE_STATE_STARTED && m.Health != regionv1.HealthStatus_HEALTH_STATUS_FAILING
-		step[region](&routerv1.WatchResponse{App: "web", Region: region, Event: &routerv1.WatchResponse_Machine{Machine: m}}, time.Now())
+		c.Step(&routerv1.WatchResponse{App: "web", Region: region, Event: &routerv1.WatchResponse_Machine{Machine: m}}, time.Now())
 	}
 	for _, row := range rows {
 		send("iad", row)
@@ -69,7 +68,7 @@ func lookUp(rows map[string]*regionv1.Machine) []core.Endpoint {
 	})
 	for _, region := range []string{"iad", "fra"} {
 		live := &routerv1.RegionStatus{Coverage: &clusterv1.Coverage{Region: region, State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}
-		step[region](&routerv1.WatchResponse{App: "web", Region: region, Event: &routerv1.WatchResponse_Status{Status: live}}, time.Now())
+		c.Step(&routerv1.WatchResponse{App: "web", Region: region, Event: &routerv1.WatchResponse_Status{Status: live}}, time.Now())
 	}
 	return c.Ready()["web"].Endpoints
 }
