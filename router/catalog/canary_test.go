@@ -343,6 +343,7 @@ func TestAHeldMachineStaysOverAList(t *testing.T) {
 	}
 	c := startCanary(t, catalog.Config{}, harmless)
 	c.Send(list(machine("1"), machine("2"))...)
+	c.survives("1") // a proxy keeps only content that it has survived
 	c.Send(list(held("1"), held("3"), machine("4"))...)
 	c.shows("1 4")
 	c.Send(list(machine("4"))...)
