@@ -3,7 +3,8 @@
 //
 // The gate asks every checking proxy of the row's home, and the first survival passes the row. Those proxies
 // get the row from their home, and the gate never keeps it from them. Only if the home has no checking proxy
-// that loads the app does one foreign proxy get the row first. If nobody would load it, it passes.
+// that loads the app does one foreign proxy get the row first. If nobody would load it, it passes. A home
+// that loses its last proxy in a trial does not count as one without: that trial has failed.
 //
 // Ends, state and health never wait: meanwhile foreign watchers get the content that has passed, with the
 // newest state. See package content.
@@ -14,6 +15,7 @@
 package gate
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -143,6 +145,10 @@ func (g *Gate) Change(name fleet.App, k follow.Key, before, newest Version, inLi
 	}
 	if old != nil && !old.newest.Digest.Same(newest.Digest) && len(a.rows) == 1 { // nothing of a failed trial is left
 		a.triesLeft = foreignTries
+		a.lostAtHome = ""
+	}
+	if g.now-g.proxies.lostAt < patience.Survival {
+		a.lostAtHome = cmp.Or(a.lostAtHome, g.proxies.lastLost)
 	}
 	a.put(k, r)
 	a.reviewDenial(k, newest.Digest)

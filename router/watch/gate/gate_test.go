@@ -65,6 +65,18 @@ func (b *border) crash(w gate.Watcher) {
 	b.Settle()
 }
 
+// restart replaces the gate with that of the router's next run.
+func (b *border) restart(proxies ...gate.Watcher) {
+	saved := b.Save()
+	*b = border{Gate: gate.New("iad", b), t: b.t}
+	for _, s := range saved {
+		b.Restore(s)
+	}
+	for _, w := range proxies {
+		b.connect(w)
+	}
+}
+
 func (b *border) wait(d time.Duration) {
 	b.now += d
 	b.Advance(b.now, false, b.denied)
@@ -133,13 +145,51 @@ func TestTheSurvivalOfOtherContentPassesNothing(t *testing.T) {
 func TestAHomeWhoseProxiesHaveJustDiedKeepsItsRows(t *testing.T) {
 	b := newBorder(t, home1, abroad1)
 	b.crash(home1)
+	b.wait(patience.Survival)
 	b.publish("v1", false)
-	b.wait(patience.Return - time.Second)
+	b.wait(patience.Return - patience.Survival - time.Second)
 	b.answer(abroad1, false)
 	b.wantAt("while its proxy may return", "v1")
 	b.wait(time.Second)
 	b.answer(abroad1, false) // the ping
 	b.wantAt("once it has no proxy", "v1", abroad1)
+}
+
+func TestARowThatHasKilledTheLastProxyAtHomeStaysThere(t *testing.T) {
+	for name, kill := range map[string]func(*border){
+		"the router gets the row first": func(b *border) { b.publish("bad", false); b.crash(home1) },
+		"it hears of the death first":   func(b *border) { b.crash(home1); b.publish("bad", false) },
+		"it restarts afterwards": func(b *border) {
+			b.publish("bad", false)
+			b.crash(home1)
+			b.restart(abroad1)
+			b.wait(patience.Survival)
+			b.publish("bad", false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBorder(t, home1, abroad1)
+			kill(b)
+			b.wait(time.Hour)
+			b.answer(abroad1, false)
+			b.wantAt("while the proxy stays away", "bad")
+			if holds := b.Holds(); len(holds) != 1 || !slices.Equal(holds[0].Proxies, []string{"proxy1"}) {
+				t.Errorf("the holds are %v: want one that names the lost proxy", holds)
+			}
+			b.connect(home2)
+			b.answer(home2, false)
+			b.wantAt("after a survival", "bad", everybody...)
+		})
+	}
+}
+
+func TestAProxyThatReturnsAndDoesNotLoadTheAppHoldsNothing(t *testing.T) {
+	b := newBorder(t, home1, abroad1)
+	b.publish("v1", false)
+	b.crash(home1)
+	b.connect(home1)
+	b.answer(home1, true)
+	b.wantAt("after its answer", "v1", abroad1)
 }
 
 func TestARowThatTheHomeWithholdsNeverGoesToAForeignProxy(t *testing.T) {
@@ -208,12 +258,11 @@ func TestADenialOutlastsSurvivalsAndARestartButNotAChange(t *testing.T) {
 	b.Deny(key)
 	b.Answer(home1, "web", asked[0].Rows, false)
 	b.wantAt("after a survival", "v1")
-
-	saved := b.Save()
-	b = newBorder(t)
-	for _, s := range saved {
-		b.Restore(s)
+	if holds := b.Holds(); len(holds) != 1 || len(holds[0].Proxies) > 0 {
+		t.Errorf("the holds are %v: want one that waits for no proxy", holds)
 	}
+
+	b.restart()
 	b.publish("v1", false)
 	b.connect(home1)
 	b.answer(home1, false)

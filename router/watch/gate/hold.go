@@ -79,10 +79,13 @@ func (g *Gate) Holds() []Hold {
 		for k, r := range a.rows { // in any order
 			h, isWithheld := holds[name{a.name, k}]
 			if !isWithheld {
-				h = Hold{Region: g.region, App: a.name, Key: k, Proxies: testers, Since: r.since, AtHome: a.tester == ""}
+				h = Hold{Region: g.region, App: a.name, Key: k, Since: r.since, AtHome: a.tester == ""}
 			}
 			h.Waits = true
 			h.Denied = !g.mayPass(a, k)
+			if !isWithheld && !h.Denied {
+				h.Proxies = testers
+			}
 			if isWithheld || h.Denied || g.now-r.since >= patience.Hold {
 				holds[name{a.name, k}] = h
 			}
@@ -95,6 +98,9 @@ func (g *Gate) Holds() []Hold {
 func (g *Gate) testers(a *app) []string {
 	if a.tester != "" {
 		return []string{a.tester}
+	}
+	if a.lostAtHome != "" && !a.homeTries {
+		return []string{a.lostAtHome}
 	}
 	return slices.DeleteFunc(g.proxies.namesAtHome(), func(name string) bool { return a.unconcerned[name] })
 }
@@ -144,6 +150,7 @@ func (g *Gate) Deny(k follow.Key) []Hold {
 		g.watchers.Resend(a.name, h.Key, a.testedAt)
 		if len(a.denied) == len(a.rows) { // the operator has found the culprits, so later rows get a trial of their own
 			a.triesLeft = foreignTries
+			a.lostAtHome = ""
 		}
 		g.watchers.StatusChanged(a.name)
 	}

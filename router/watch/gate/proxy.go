@@ -46,6 +46,11 @@ type proxies struct {
 	home      []*proxy            // those of connected whose home is the region
 	named     map[string][]*proxy // all of connected, the oldest first
 	away      map[string]absence  // those that have worked a moment ago, by name
+
+	// The proxy of the region that was lost last. It gets a row sooner than the router does, so it may have
+	// died of one that comes a moment later.
+	lastLost string
+	lostAt   time.Duration
 }
 
 // absence is a proxy that has vanished, or whose check is broken. A row may have killed it, so the gate
@@ -152,12 +157,24 @@ func (g *Gate) lose(p *proxy) {
 	if !p.Works {
 		return // that has been noted
 	}
-	g.proxies.away[p.Name] = absence{atHome: p.Home == g.region, until: g.now + patience.Return}
+	atHome := p.Home == g.region
+	g.proxies.away[p.Name] = absence{atHome: atHome, until: g.now + patience.Return}
+	if atHome {
+		g.proxies.lastLost = p.Name
+		g.proxies.lostAt = g.now
+	}
+	inTrial := false
 	for _, a := range g.apps { // in any order
-		if slices.Contains(a.asked, p.id) {
-			g.falls = append(g.falls, p.Name)
-			return
+		if !slices.Contains(a.asked, p.id) {
+			continue
 		}
+		inTrial = true
+		if atHome {
+			a.lostAtHome = p.Name
+		}
+	}
+	if inTrial {
+		g.falls = append(g.falls, p.Name)
 	}
 }
 

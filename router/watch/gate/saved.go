@@ -21,8 +21,9 @@ type Saved struct {
 
 // SavedHold is a trial that has failed.
 type SavedHold struct {
-	Tester    string `json:"tester,omitempty"`
-	TriesLeft int    `json:"tries_left,omitempty"`
+	Tester     string `json:"tester,omitempty"`
+	TriesLeft  int    `json:"tries_left,omitempty"`
+	LostAtHome string `json:"lost_at_home,omitempty"`
 }
 
 // SavedRow is a denied row. Without a digest, the denial is of the version that the region has.
@@ -41,7 +42,7 @@ func (g *Gate) Save() (out []Saved) {
 		a := g.apps[name]
 		s := Saved{Region: g.region, App: name}
 		if a.hasFailed(&g.proxies) {
-			s.Hold = &SavedHold{Tester: a.tester, TriesLeft: a.triesLeft}
+			s.Hold = &SavedHold{Tester: a.tester, TriesLeft: a.triesLeft, LostAtHome: a.lostAtHome}
 		}
 		for _, k := range slices.SortedFunc(maps.Keys(a.denied), follow.Compare) {
 			s.Denied = append(s.Denied, SavedRow{k.Worker, k.ID, a.denied[k].digest})
@@ -64,6 +65,7 @@ func (g *Gate) Restore(s Saved) {
 	a := g.app(s.App)
 	if s.Hold != nil {
 		a.tester = s.Hold.Tester
+		a.lostAtHome = s.Hold.LostAtHome
 		a.triesLeft = min(max(s.Hold.TriesLeft, 0), foreignTries)
 	}
 	if a.tester != "" {

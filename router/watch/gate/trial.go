@@ -20,10 +20,11 @@ type trial struct {
 	asked     []Watcher // sorted; they have a question about each row that may pass
 	tester    string    // name of the foreign proxy that goes first; empty for none
 	testedAt  Watcher   // its connection; zero while it has none
-	triesLeft int       // zero once a proxy has withheld a row, so no further one gets it
+	triesLeft int       // zero once a row has killed a proxy, so no further one gets it
 
-	homeTries bool          // a proxy of the home counts
-	vacantAt  time.Duration // when none last did; the foreign proxy gets no later row
+	homeTries  bool          // a proxy of the home counts
+	lostAtHome string        // name of one that vanished or broke in the trial; empty once any works
+	vacantAt   time.Duration // when none last did; the foreign proxy gets no later row
 
 	// Who does not load the app, by name. A foreign proxy speaks for all of its home, which have the same pools.
 	unconcerned      map[string]bool
@@ -35,7 +36,7 @@ func newTrial() trial { return trial{triesLeft: foreignTries} }
 // hasFailed reports whether a proxy may have died of the rows.
 func (t *trial) hasFailed(p *proxies) bool {
 	_, isAway := p.away[t.tester]
-	return t.triesLeft < foreignTries || isAway
+	return t.triesLeft < foreignTries || isAway || t.lostAtHome != ""
 }
 
 // Settle decides who tries the rows that have changed, and passes those that nobody can try.
@@ -69,6 +70,13 @@ func (g *Gate) settle(a *app) {
 	if a.tester != "" && !g.proxies.counts(a.tester) {
 		a.tester = ""
 		a.triesLeft = max(a.triesLeft-1, 0)
+	}
+	if slices.ContainsFunc(atHome, func(w Watcher) bool { return g.proxies.connected[w].Works }) {
+		a.lostAtHome = ""
+	}
+	if a.lostAtHome != "" && !homeTries {
+		a.tester = ""
+		a.triesLeft = 0
 	}
 	g.noteHome(a, homeTries)
 	if !homeTries && a.tester == "" && a.triesLeft > 0 && !g.chooseTester(a) && a.triesLeft == foreignTries {

@@ -42,10 +42,8 @@ Faults:
   crash them instead. A new row leaves its region only after an edge there has
   survived it, so only the edges of iad are lost. With --no-canary all are.
   'dev ctl heal' withdraws the machine and restarts the lost edges with an empty
-  catalog. Nothing restarts them before that. So if they have crashed, a router
-  tries the row on one foreign edge after 30 seconds, and then on one more. The
-  proxy of --edge does not have the bug. If it survives the row, the router
-  sends the machine to all edges.
+  catalog. Nothing restarts them before that. The proxy of --edge does not have
+  the bug. If it survives the row, the router sends the machine to all edges.
 
 Latency:
   --latency wan puts the regions 10 to 80 ms apart, one way. --latency FILE
