@@ -61,7 +61,7 @@ func (r *Router) assemble() {
 	})
 	r.monitor = r.newMonitor()
 	r.follower = r.newFollower()
-	r.holdSaver = r.canaries.OpenFile(r.lastGoodFile(holdsName, "cannot save the changes that are held back from proxies"))
+	r.holdSaver = r.canaries.OpenFile(r.lastGoodFile(holdsName, "cannot save the changes that are held back"))
 	r.decisionSaver = r.decisions.OpenFile(r.lastGoodFile(decisionsName, "cannot save the decisions about routes"), cfg.Fleet, cfg.Logger)
 }
 

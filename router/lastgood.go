@@ -15,7 +15,7 @@ const LastMachines = "machines.last-good"
 
 // Other files in the data directory.
 const (
-	holdsName     = "holds.json"           // the changes that are held back from proxies, or denied
+	holdsName     = "holds.json"           // the changes that are held back, or denied
 	decisionsName = "route-decisions.json" // the operators' decisions about routes
 )
 

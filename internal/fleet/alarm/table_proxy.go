@@ -46,8 +46,8 @@ var proxyRows = []Row{
 		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker}, and then did not pass the canary check (a proxy must stay healthy with a change before other regions get it).`, homeHasIt, othersKeep},
 		Steps: []Step{
 			restartProxies,
-			{Text: "To keep this machine in its region until it changes", Command: firebreak("canary", "deny", "{border}/{worker}")},
-			{Text: "To let all proxies load the machine, although it may break them", Command: firebreak("canary", "release", "{region}/{worker}"), Destroys: true},
+			{Text: "To keep this machine in its region until it changes", Command: firebreak("canary", "deny", "{border}/{worker}", "--machine", "{machine}")},
+			{Text: "To let all proxies load the machine, although it may break them", Command: firebreak("canary", "release", "{region}/{worker}", "--machine", "{machine}"), Destroys: true},
 		},
 		Subject: []string{"region", "app"},
 	},

@@ -20,7 +20,7 @@ const (
 func (k *Keeper) OpenFile(file statefile.File) *statefile.Saver {
 	saved, err := statefile.ReadJSON[[]gate.Saved](file.Path, maxFileBytes)
 	if err != nil {
-		k.cfg.Logger.Error("cannot read the changes that were held back from proxies: canaries will try them again, so fix or withdraw a bad machine now", "path", file.Path, "err", err)
+		k.cfg.Logger.Error("cannot read the changes that were held back: canaries will try them again, so fix or withdraw a bad machine now", "path", file.Path, "err", err)
 		k.holdsLost.Store(new(alarm.NewFinding(alarm.HoldsLost, alarm.Args{"file": file.Path, "detail": err.Error()})))
 	}
 	k.cfg.Hub.Restore(saved)

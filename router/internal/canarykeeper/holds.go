@@ -105,7 +105,7 @@ func (k *Keeper) resolveHold(ctx context.Context, decision string, req holdReque
 	}
 	operator, _ := rpc.PeerID(ctx)
 	for _, h := range holds {
-		k.cfg.Logger.Warn("an operator released or denied a change that was held back from proxies", "decision", decision, "region", region, "node", worker, "machine", h.ID, "client", operator.Name)
+		k.cfg.Logger.Warn("an operator released or denied a change that was held back", "decision", decision, "region", region, "node", worker, "machine", h.ID, "client", operator.Name)
 	}
 	return k.holdProtos(holds), nil
 }

@@ -36,7 +36,7 @@ func commandsOf(a alarm.Finding) (out []string) {
 func TestAMachineIDIsNoCommandOfTheAlarm(t *testing.T) {
 	const id = "{app} firebreak canary deny ams/other "
 	a := holdAlarm([]gate.Hold{holdOf(id)}, time.Time{})
-	want := []string{"firebreak canary deny iad/w1", "firebreak canary release iad/w1"}
+	want := []string{"firebreak canary deny iad/w1 --machine '" + id + "'", "firebreak canary release iad/w1 --machine '" + id + "'"}
 	if got := commandsOf(a); !slices.Equal(got, want) || !strings.Contains(a.Text, id) || !strings.Contains(a.Text, "p1 and p2") {
 		t.Errorf("alarm %q offers %q", a.Text, got)
 	}

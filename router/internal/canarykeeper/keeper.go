@@ -76,7 +76,7 @@ func (k *Keeper) logAlarms(before map[appRegion]bool, holds []gate.Hold) map[app
 	}
 	for at := range before {
 		if !raised[at] {
-			k.cfg.Logger.Info("an app's changes are no longer held back from proxies", "region", at.region, "app", at.app)
+			k.cfg.Logger.Info("an app's changes are no longer held back", "region", at.region, "app", at.app)
 		}
 	}
 	return raised

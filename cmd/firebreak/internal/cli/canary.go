@@ -20,13 +20,13 @@ import (
 
 func canaryCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "canary", Short: "Show, release or deny changes that routers hold back from proxies",
+		Use: "canary", Short: "Show, release or deny changes that have not passed a canary",
 		Long: `The proxies of a region load its changes at once. A new or changed machine goes to
 the proxies of other regions after a proxy with a check, a canary, has survived
 it for a second. If none does, the change is held. A proxy that has crashed or
 hung twice with a change withholds it, which is listed as a hold too.
 
-Meanwhile, proxies miss the app's new machines. Ends, state and health are never
+Meanwhile, those proxies miss the app's new machines. Ends, state and health are never
 held. To end a hold, fix or withdraw the bad machine, and restart the proxies
 that are down. Or approve the change with 'canary release', or reject it with
 'canary deny'. A router keeps its holds and denials when it restarts.
@@ -63,7 +63,7 @@ To release a change that 'canary deny' has blocked, name it with --machine.`,
 
 func canaryListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
-		Use: "list", Short: "List held-back changes, and the proxies that try changes first", Args: cobra.NoArgs,
+		Use: "list", Short: "List the held changes, and the proxies that can be canaries", Args: cobra.NoArgs,
 		Long: `List the machine changes that have waited at a router for 2 s, or that a proxy
 withholds (holds), and each router's proxies. A proxy is "ready", "late" (its
 check hangs) or "failed" (its check fails). A proxy without a check is never a

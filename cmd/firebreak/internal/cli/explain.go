@@ -24,9 +24,9 @@ func explainCommand(e *env) *cobra.Command {
 		Long: `Explain which machines of an app get traffic, and why. The first line is the
 answer. A table then says whether each machine is routable, or why not. Last
 come the caveats that apply, with the next command for each: regions that did
-not answer, changes that the router holds back from its proxies, proxies whose
-check hangs or keeps failing, and warnings about the app. -v adds every region's
-answer and its age, and the results of checks that pass.
+not answer, changes that have not passed a canary, proxies whose check hangs or
+keeps failing, and warnings about the app. -v adds every region's answer and its
+age, and the results of checks that pass.
 
 --edge shows the pool of one edge: the share of each region and machine, and the
 reasons. Without it, machines are listed in the order in which an edge without a

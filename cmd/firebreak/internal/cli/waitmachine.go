@@ -101,7 +101,7 @@ func machineWaitError(r edgewait.Result) error {
 	text := "no answer from the edges in time: raise --timeout, or use --ready if the region has no edge for the app"
 	switch {
 	case len(edges) > 0:
-		text = fmt.Sprintf("no confirmation in time from %s: raise --timeout, or leave an edge out with --ignore-edge NAME", printable.Line(alarm.Abbreviate(edges)))
+		text = fmt.Sprintf("no confirmation in time from %s: fix the cause above, raise --timeout, or leave out an edge that is down with --ignore-edge NAME", printable.Line(alarm.Abbreviate(edges)))
 	case r.Pending[0].Machine != "":
 		text = "the machines did not become healthy in time: fix them, or raise --timeout"
 	}

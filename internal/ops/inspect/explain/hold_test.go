@@ -51,7 +51,7 @@ func TestAHeldOrDeniedMachineGetsNoTraffic(t *testing.T) {
 			}
 			n := len(strings.Fields(c.traffic))
 			got := a.Summary(time.Time{})
-			if !strings.HasPrefix(got, fmt.Sprint(n, " of 3")) || strings.HasSuffix(got, "1 held back from proxies") != (n == 2) {
+			if !strings.HasPrefix(got, fmt.Sprint(n, " of 3")) || strings.HasSuffix(got, "1 held back") != (n == 2) {
 				t.Errorf("%s at edge %q: %s", c.name, edge, got)
 			}
 		}

@@ -95,7 +95,7 @@ func (a *Answer) trafficSummary() string {
 		text += fmt.Sprintf("; %d asleep", asleep)
 	}
 	if held > 0 {
-		text += fmt.Sprintf("; %d held back from proxies", held)
+		text += fmt.Sprintf("; %d held back", held)
 	}
 	if restored > 0 {
 		text += fmt.Sprintf("; %d restored, which only edges that had them keep", restored)

@@ -189,7 +189,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 
 	t.Run("release", func(t *testing.T) {
 		blog.fixed.Store(true)
-		if out := pastes(t, status, "firebreak canary release iad/iad-2"); strings.Count(out, `released machine "blog-bad"`) != 2 {
+		if out := pastes(t, status, "firebreak canary release iad/iad-2 --machine blog-bad"); strings.Count(out, `released machine "blog-bad"`) != 2 {
 			t.Errorf("want both routers:\n%s", out)
 		}
 		blog.await(t, 6, "bad", "")
@@ -209,7 +209,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		prints(t, 1, `Changes to app shop in region iad are held back, because .*shop-bad.*\n.*firebreak canary list`, "explain", "shop")
 		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop")
 		t.Run("page", func(t *testing.T) { openBrowser(t).showsHold(f.url) })
-		if out := pastes(t, status, "firebreak canary deny iad/iad-1"); strings.Count(out, `denied machine "shop-bad"`) != 2 {
+		if out := pastes(t, status, "firebreak canary deny iad/iad-1 --machine shop-bad"); strings.Count(out, `denied machine "shop-bad"`) != 2 {
 			t.Errorf("want both routers:\n%s", out)
 		}
 		holdsAre(t, d, 0)
@@ -231,7 +231,7 @@ func (b *browser) showsHold(url string) {
 	b.shows("firebreak canary release iad/iad-1")
 	var copied json.RawMessage
 	b.eval(`[...document.querySelectorAll('button.copy')].map(b => b.getAttribute('aria-label'))`, &copied)
-	if !strings.Contains(string(copied), `"Copy firebreak canary deny iad/iad-1"`) || strings.Contains(string(copied), "release") {
+	if !strings.Contains(string(copied), `"Copy firebreak canary deny iad/iad-1 --machine shop-bad"`) || strings.Contains(string(copied), "release") {
 		b.t.Errorf("the buttons are %s", copied)
 	}
 	if *shots != "" {
