@@ -140,7 +140,7 @@
 // If the proxy dies in a trial, the catalog starts without those versions of the rows. Ends and all other rows
 // apply. It tries them once more within 10 s. After a second death, they wait until their content changes, or
 // for `firebreak canary release`. A check that hangs for 10 s in a trial is a death too, and the process exits:
-// see Config.OnHang. A check that fails withholds the rows only for a pause, which grows with each failure.
+// see Config.OnHang. A check that fails twice in a row withholds the rows for a pause, which grows each time.
 //
 // So a proxy with Alive needs:
 //

@@ -32,7 +32,7 @@ type day struct {
 	proxies   int           // how many there are
 	distance  time.Duration // round trip to the routers
 	failEvery int32         // one in so many checks of each proxy fails; zero for none
-	withholds bool          // proxies at home withhold good rows, because they die or fail by chance
+	withholds bool          // proxies at home withhold good rows, because they die by chance
 	starved   bool          // the router hardly runs, so ages are not judged
 	badRow    bool          // one app gets a row at which proxies hang, and a supervisor restarts them
 	crash     bool          // they crash, and do not hang
@@ -70,7 +70,7 @@ var days = []day{
 		strike: func(_ context.Context, r *dayRun) error { return r.resetTwo() }},
 	{name: "12 proxies: two at a time lose power", proxies: 12, every: 12 * time.Second,
 		strike: func(_ context.Context, r *dayRun) error { return r.powerOffTwo() }},
-	{name: "12 proxies: every 100th check fails", proxies: 12, failEvery: 100, withholds: true},
+	{name: "12 proxies: every tenth check fails", proxies: 12, failEvery: 10},
 	{name: "12 proxies: a row hangs them", proxies: 12, badRow: true},
 	{name: "12 proxies: a row crashes them", proxies: 12, badRow: true, crash: true},
 	{name: "6 proxies: the router is starved", proxies: 6, starved: true},

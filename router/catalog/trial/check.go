@@ -36,6 +36,7 @@ type checker struct {
 	took    time.Duration
 	failure string
 	worked  bool // the last one has passed
+	repeats bool // a later one has failed, which counts only if the next fails too
 	dead    bool // the proxy has died or hung, and has passed none since
 }
 
@@ -169,6 +170,12 @@ type Result struct {
 func (t *Trials) Finish(r Result, now time.Time) {
 	t.now = now
 	c := &t.check
+	mayBeChance := r.Failure != "" && !r.Died && c.worked && !c.dead
+	c.repeats = mayBeChance && !c.repeats
+	if c.repeats {
+		t.repeat()
+		return
+	}
 	if !c.nextAt.IsZero() { // otherwise SetChecking has asked for another check meanwhile
 		c.nextAt = now.Add(checkEvery)
 	}
@@ -197,6 +204,20 @@ func (t *Trials) Finish(r Result, now time.Time) {
 		t.retry()
 	}
 	t.endMissing()
+}
+
+// repeat ends the running check without a result, and makes another one of the same rows due.
+func (t *Trials) repeat() {
+	c := &t.check
+	for _, e := range c.covers {
+		e.passed = false
+	}
+	c.first = append(c.covers, c.first...)
+	c.covers = nil
+	c.nextAt = t.now
+	c.running = false
+	c.lateAt = time.Time{}
+	t.version++
 }
 
 // judge takes an entry one step further, or lets it wait for another check.

@@ -5,7 +5,8 @@
 // chance, so it tries them once more. After a second death, they wait until their content changes, or an
 // operator releases them. Ends and state always apply.
 //
-// A check that merely fails costs no restart, so its rows are tried again and again, with growing pauses.
+// A check that merely fails is repeated at once. If it fails again, its rows are withheld too. That costs no
+// restart, so they are tried again and again, with growing pauses.
 //
 // The package does no I/O, and nothing in it is safe for concurrent use.
 //

@@ -277,6 +277,28 @@ func TestAFailedCheckWithholdsOnlyWhileTheRowIsItsCause(t *testing.T) {
 	p.want("if the proxy fails without the row too", "api", "v1")
 }
 
+func TestACheckThatFailsByChanceWithholdsNothing(t *testing.T) {
+	p := newProxy(t)
+	checks := 0
+	everyThird := func(p *proxy) *trial.Result {
+		if checks++; checks%3 == 0 {
+			return &trial.Result{Failure: "by chance"}
+		}
+		return passes(p)
+	}
+	for i := range 30 {
+		data := fmt.Sprint("v", i)
+		p.publish("web", data)
+		for range 50 {
+			p.run(50*time.Millisecond, everyThird)
+			p.want("after a failure", "web", data)
+		}
+		if p.Has(rowOf("web")) {
+			t.Fatalf("%s is still on trial", data)
+		}
+	}
+}
+
 func TestRowsWaitForAProxyWithoutRisk(t *testing.T) {
 	p := newProxy(t)
 	p.SetChecking(false)
