@@ -16,37 +16,37 @@ import (
 // sessions that watch it. It reports whether the number of claims of an app changed.
 // h.mu must be held.
 func (h *Hub) applyChange(seq uint64, c store.Change, now time.Time, wake wakeups) bool {
-	m := pastChange{seq: seq, table: c.Table, key: c.Key}
+	m, named := newPastChange(seq, c)
 	h.rowCache.invalidateLocked(Target{Table: c.Table, Key: c.Key})
 	h.metrics.lost.Add(float64(h.interests.queueRow(c.Table, c.Key, wake)))
 	counted := false
-	switch c.Table {
-	case table.Machines:
-		counted = h.applyMachine(&m, c, now, wake)
-	case table.Health:
-		if k, err := machineKey(c.Key); err == nil {
-			h.machineIndex.SetFailing(k, isFailing(c.New))
-			h.queueMachine(k, wake)
-			h.show(h.shownName(k), c.Wall, now, wake)
-			if app, ok := h.machineIndex.AppOf(k); ok {
-				h.changedApps[app] = true
-				h.lastChanges.noteWrite(app)
-			}
-		}
-	case table.Workers:
-		counted = h.applyWorker(c, now, wake)
-	case table.Probe:
+	switch {
+	case c.Table == table.Probe:
 		h.applyProbe(c, wake)
+	case !named:
+	case c.Table == table.Machines:
+		counted = h.applyMachine(&m, c, now, wake)
+	case c.Table == table.Health:
+		h.applyHealth(m.name, c, now, wake)
+	case c.Table == table.Workers:
+		counted = h.applyWorker(m.name.Worker, c, now, wake)
 	}
 	h.history.add(m)
 	return counted
 }
 
-func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wakeups) bool {
-	k, err := machineKey(c.Key)
-	if err != nil {
-		return false
+func (h *Hub) applyHealth(k machineindex.Key, c store.Change, now time.Time, wake wakeups) {
+	h.machineIndex.SetFailing(k, isFailing(c.New))
+	h.queueMachine(k, wake)
+	h.show(h.shownName(k), c.Wall, now, wake)
+	if app, ok := h.machineIndex.AppOf(k); ok {
+		h.changedApps[app] = true
+		h.lastChanges.noteWrite(app)
 	}
+}
+
+func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wakeups) bool {
+	k := m.name
 	m.appBefore, _ = h.machineIndex.AppOf(k)
 	m.appKnown = h.replicas.Name(k) == "" // the index had every row before this change, but no app for a copy
 	shownAs := h.shownName(k)
@@ -92,12 +92,7 @@ func (h *Hub) updateHandover(id fleet.MachineID, now time.Time) {
 }
 
 // applyWorker reports whether the number of claims of an app changed.
-func (h *Hub) applyWorker(c store.Change, now time.Time, wake wakeups) (counted bool) {
-	cols, err := c.Key.Columns()
-	if err != nil || len(cols) != 1 {
-		return false
-	}
-	name := fleet.Worker(cols[0].Data)
+func (h *Hub) applyWorker(name fleet.Worker, c store.Change, now time.Time, wake wakeups) (counted bool) {
 	was := h.workers[name]
 	delete(h.workers, name)
 	if c.New != nil {
@@ -119,14 +114,16 @@ func (h *Hub) applyWorker(c store.Change, now time.Time, wake wakeups) (counted 
 func (h *Hub) queueEffect(t machineindex.Effect, wake wakeups) {
 	for _, app := range t.Apps {
 		h.touchApp(app)
-		h.noteApp(app, wake)
+		for _, l := range h.appLists {
+			h.noteListed(l, app, wake)
+		}
 		h.lastChanges.note(app, h.position.Sequence)
 	}
 	for _, name := range t.Keys {
 		k := rowKey(name)
 		h.machineCache.invalidateLocked(k)
 		for _, app := range t.Apps {
-			h.metrics.lost.Add(float64(h.interests.queueMachine(app, k, wake)))
+			h.metrics.lost.Add(float64(queueKey(h.interests[Target{App: app}], k, wake)))
 		}
 	}
 }

@@ -35,14 +35,12 @@ func (h *Hub) SetDoubtedMachines(machines map[fleet.MachineID]machineindex.Doubt
 func (h *Hub) DisplacedHere() <-chan struct{} { return h.displacedHere.Wait() }
 
 func (h *Hub) changeDoubts(change func(*machineindex.Doubts)) {
-	wake := wakeups{}
-	h.mu.Lock()
-	d := h.machineIndex.Doubts()
-	d.Self = h.cfg.Worker
-	change(&d)
-	h.queueDisplaced(h.machineIndex.SetDoubts(d), wake)
-	h.mu.Unlock()
-	h.wakeSessions(wake)
+	h.update(func(wake wakeups) {
+		d := h.machineIndex.Doubts()
+		d.Self = h.cfg.Worker
+		change(&d)
+		h.queueDisplaced(h.machineIndex.SetDoubts(d), wake)
+	})
 }
 
 // queueDisplaced queues machines that are displaced now and were not, or the reverse. h.mu must be held.

@@ -18,21 +18,19 @@ func (x *index) Drains(w fleet.Worker) machineindex.Drains {
 
 // SetDrains sets the drains that a worker's node has not been able to write.
 func (h *Hub) SetDrains(w fleet.Worker, d machineindex.Drains) {
-	wake := wakeups{}
-	h.mu.Lock()
-	if was := h.drains[w]; !was.Equal(d) {
-		h.suspectsSum += hashDrains(w, d) - hashDrains(w, was)
-		if h.drains == nil {
-			h.drains = map[fleet.Worker]machineindex.Drains{}
+	h.update(func(wake wakeups) {
+		if was := h.drains[w]; !was.Equal(d) {
+			h.suspectsSum += hashDrains(w, d) - hashDrains(w, was)
+			if h.drains == nil {
+				h.drains = map[fleet.Worker]machineindex.Drains{}
+			}
+			h.drains[w] = d
+			if d.IsEmpty() {
+				delete(h.drains, w)
+			}
+			h.queueWorker(w, wake)
 		}
-		h.drains[w] = d
-		if d.IsEmpty() {
-			delete(h.drains, w)
-		}
-		h.queueWorker(w, wake)
-	}
-	h.mu.Unlock()
-	h.wakeSessions(wake)
+	})
 }
 
 func hashDrains(w fleet.Worker, d machineindex.Drains) uint64 {

@@ -19,20 +19,20 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 )
 
-// listedMachine is a machine of a first list. It is zero if there is no row, or if the machine has ended.
+// listedMachine is a machine of a first list. It has no app if there is no row, or if the machine has ended.
 type listedMachine struct {
-	app     fleet.App
-	encoded []byte
-	serves  bool
+	app      fleet.App
+	encoded  []byte
+	serves   bool
+	position claim.Position // of its worker; unknown unless the client wants it
 }
 
 // listBuffer is the memory of one round of bundleFirstList.
 type listBuffer struct {
-	reader    machinequery.Buffer
-	names     []machineindex.Key
-	machines  []listedMachine
-	positions []claim.Position
-	encoded   []byte // of all machines
+	reader   machinequery.Buffer
+	names    []machineindex.Key
+	machines []listedMachine
+	encoded  []byte // of all machines
 }
 
 var listBuffers = sync.Pool{New: func() any { return &listBuffer{} }}
@@ -64,20 +64,20 @@ func (s *session) bundleFirstList(ctx context.Context, turns []turn, keys []reco
 	if err := s.readListed(ctx, keys, b); err != nil {
 		return err
 	}
-	s.readPositions(b) // after the machines, so none of them is newer
+	if s.wantsPositions {
+		s.Hub.readPositions(b) // after the machines, so none of them is newer
+	}
 	machines := b.machines
-	positions := b.positions
 	var entry []byte
 	for _, t := range turns {
 		for _, i := range t.list(machines) {
-			entry = watchbundle.AppendRegionMachine(entry[:0], t.id, machines[i].encoded, positions[i])
+			entry = watchbundle.AppendRegionMachine(entry[:0], t.id, machines[i].encoded, machines[i].position)
 			s.Hub.metrics.events.Inc()
 			if err := s.bundles.AddEncoded(entry); err != nil {
 				return err
 			}
 		}
 		machines = machines[len(t.keys):]
-		positions = positions[len(t.keys):]
 		if err := s.sendBatch(ctx, t.interest, t.batch, nil); err != nil {
 			return err
 		}
@@ -137,16 +137,15 @@ func (s *Server) readListed(ctx context.Context, keys []record.Key, b *listBuffe
 	})
 }
 
-// readPositions sets the position of each machine's worker. They are unknown unless the client wants them.
-func (s *session) readPositions(b *listBuffer) {
-	b.positions = b.positions[:0]
+// readPositions sets the position of each machine's worker.
+func (h *Hub) readPositions(b *listBuffer) {
 	byWorker := map[fleet.Worker]claim.Position{}
-	for _, name := range b.names {
+	for i, name := range b.names {
 		p, ok := byWorker[name.Worker]
-		if !ok && s.wantsPositions {
-			p = s.Hub.workerPosition(name.Worker)
+		if !ok {
+			p = h.workerPosition(name.Worker)
 			byWorker[name.Worker] = p
 		}
-		b.positions = append(b.positions, p)
+		b.machines[i].position = p
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
+	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 var (
@@ -21,8 +23,26 @@ type pastChange struct {
 	seq       uint64
 	table     string
 	key       record.Key
-	appBefore fleet.App // fleet_machines: the app in the row before the change, if known
-	appKnown  bool      // appBefore is known; it is empty if there was no row
+	name      machineindex.Key // of the machine in fleet_machines or fleet_health; only the worker in fleet_workers
+	appBefore fleet.App        // fleet_machines: the app in the row before the change, if known
+	appKnown  bool             // appBefore is known; it is empty if there was no row
+}
+
+// newPastChange also reports whether the change has a name.
+func newPastChange(seq uint64, c store.Change) (m pastChange, named bool) {
+	m = pastChange{seq: seq, table: c.Table, key: c.Key}
+	switch c.Table {
+	case table.Machines, table.Health:
+		var err error
+		m.name, err = machineKey(c.Key)
+		return m, err == nil
+	case table.Workers:
+		if cols, err := c.Key.Columns(); err == nil && len(cols) == 1 {
+			m.name.Worker = fleet.Worker(cols[0].Data)
+			return m, true
+		}
+	}
+	return m, false
 }
 
 // maxHistory limits the changes in the history.
@@ -32,8 +52,7 @@ const maxHistory = 16 << 10
 type history struct {
 	from    uint64
 	changes []pastChange
-	trimmed bool         // changes were dropped for lack of room, so no older ones are read from the store
-	index   historyIndex // built when a watch resumes
+	trimmed bool // changes were dropped for lack of room, so no older ones are read from the store
 }
 
 // add appends a change. If the history is full, it first drops the oldest quarter.
@@ -45,15 +64,16 @@ func (h *history) add(m pastChange) {
 			cut++
 		}
 		h.from = h.changes[cut-1].seq
-		h.changes, h.trimmed, h.index = slices.Delete(h.changes, 0, cut), true, historyIndex{}
+		h.changes = slices.Delete(h.changes, 0, cut)
+		h.trimmed = true
 	}
 	h.changes = append(h.changes, m)
 }
 
-// after returns the index of the first change after seq.
-func (h *history) after(seq uint64) int {
+// since returns the changes after seq.
+func (h *history) since(seq uint64) []pastChange {
 	i, _ := slices.BinarySearchFunc(h.changes, seq+1, func(m pastChange, s uint64) int { return cmp.Compare(m.seq, s) })
-	return i
+	return h.changes[i:]
 }
 
 // extendHistory reads older changes from the store until the history contains all
@@ -88,7 +108,8 @@ func (h *Hub) extendHistory(ctx context.Context, p store.Position) error {
 				break
 			}
 			for _, c := range e.Changes { // the store does not keep the app before the change
-				older.add(pastChange{seq: e.Position.Sequence, table: c.Table, key: c.Key})
+				m, _ := newPastChange(e.Position.Sequence, c)
+				older.add(m)
 			}
 		}
 	}

@@ -114,7 +114,7 @@ func New(cfg Config) (*Hub, error) {
 			started: time.Now(), machineIndex: machineindex.New(), workers: map[fleet.Worker]table.Worker{}, suspects: map[fleet.Worker]evidence.Node{}, unconfirmed: map[machineindex.Key]bool{},
 			handoverSince: map[fleet.MachineID]time.Time{}, changedApps: map[fleet.App]bool{},
 		},
-		cfg: cfg, metrics: newMetrics(cfg.Metrics), ready: make(chan struct{}), historyLock: make(chan struct{}, 1), interests: newInterests(),
+		cfg: cfg, metrics: newMetrics(cfg.Metrics), ready: make(chan struct{}), historyLock: make(chan struct{}, 1), interests: interests{},
 	}
 	h.machineCache.mu, h.rowCache.mu = &h.mu, &h.mu
 	h.replicas = h.newReplicaSet()
@@ -292,6 +292,15 @@ func (h *Hub) applyEntries(entries []store.Entry) {
 	}
 }
 
+// update calls change with h.mu held, and then wakes the sessions for which it has queued something.
+func (h *Hub) update(change func(wakeups)) {
+	wake := wakeups{}
+	h.mu.Lock()
+	change(wake)
+	h.mu.Unlock()
+	h.wakeSessions(wake)
+}
+
 func (h *Hub) wakeSessions(wake wakeups) {
 	for ch := range wake {
 		wakeup.Send(ch)
@@ -345,14 +354,12 @@ func (h *Hub) SetSuspects(now map[fleet.Worker]evidence.Node) {
 	maps.DeleteFunc(changed, func(w fleet.Worker, state evidence.Node) bool { return state == h.suspects[w] })
 	h.mu.Unlock()
 	for w, state := range changed {
-		h.setSuspect(w, state)
+		h.update(func(wake wakeups) { h.setSuspect(w, state, wake) })
 	}
 	h.suspectsSet.Fire()
 }
 
-func (h *Hub) setSuspect(w fleet.Worker, state evidence.Node) {
-	wake := wakeups{}
-	h.mu.Lock()
+func (h *Hub) setSuspect(w fleet.Worker, state evidence.Node, wake wakeups) {
 	was := h.suspects[w]
 	if was == evidence.NodeExpired || state == evidence.NodeExpired {
 		for _, k := range h.machineIndex.WorkerKeys(w) {
@@ -371,23 +378,19 @@ func (h *Hub) setSuspect(w fleet.Worker, state evidence.Node) {
 	}
 	h.queueWorker(w, wake)
 	h.updateSharedFacts(wake)
-	h.mu.Unlock()
-	h.wakeSessions(wake)
 }
 
 // SetUnconfirmed sets the rows that the worker's daemon has not confirmed.
 func (h *Hub) SetUnconfirmed(now map[machineindex.Key]bool) {
-	wake := wakeups{}
-	h.mu.Lock()
-	was := h.unconfirmed
-	h.unconfirmed = maps.Clone(now)
-	for _, keys := range []map[machineindex.Key]bool{was, now} {
-		for k := range keys {
-			if was[k] != now[k] {
-				h.queueMachine(k, wake)
+	h.update(func(wake wakeups) {
+		was := h.unconfirmed
+		h.unconfirmed = maps.Clone(now)
+		for _, keys := range []map[machineindex.Key]bool{was, now} {
+			for k := range keys {
+				if was[k] != now[k] {
+					h.queueMachine(k, wake)
+				}
 			}
 		}
-	}
-	h.mu.Unlock()
-	h.wakeSessions(wake)
+	})
 }

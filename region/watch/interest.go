@@ -64,58 +64,18 @@ type wakeups map[chan struct{}]struct{}
 const queueLimit = 64 << 10
 
 // interests finds the subscriptions that a change concerns. Guarded by the hub's mu.
-type interests struct {
-	apps   map[fleet.App][]*Subscription
-	tables map[string][]*Subscription
-	keys   map[Target][]*Subscription
-}
-
-func newInterests() interests {
-	return interests{
-		apps:   map[fleet.App][]*Subscription{},
-		tables: map[string][]*Subscription{},
-		keys:   map[Target][]*Subscription{},
-	}
-}
-
-func (i *interests) add(s *Subscription) {
-	switch {
-	case s.target.App != "":
-		addTo(i.apps, s.target.App, s)
-	case s.target.Key != "":
-		addTo(i.keys, s.target, s)
-	default:
-		addTo(i.tables, s.target.Table, s)
-	}
-}
-
-func (i *interests) remove(s *Subscription) {
-	switch {
-	case s.target.App != "":
-		removeFrom(i.apps, s.target.App, s)
-	case s.target.Key != "":
-		removeFrom(i.keys, s.target, s)
-	default:
-		removeFrom(i.tables, s.target.Table, s)
-	}
-}
+type interests map[Target][]*Subscription
 
 // queueRow queues a row for subscriptions to its table or to the row. It returns the
 // number of queues that overflowed.
-func (i *interests) queueRow(name string, k record.Key, wake wakeups) int {
-	return queueKey(i.tables[name], k, wake) + queueKey(i.keys[Target{Table: name, Key: k}], k, wake)
-}
-
-// queueMachine queues a machine for subscriptions to an app. It returns the number of
-// queues that overflowed.
-func (i *interests) queueMachine(app fleet.App, k record.Key, wake wakeups) int {
-	return queueKey(i.apps[app], k, wake)
+func (i interests) queueRow(name string, k record.Key, wake wakeups) int {
+	return queueKey(i[Target{Table: name}], k, wake) + queueKey(i[Target{Table: name, Key: k}], k, wake)
 }
 
 // timeMachine notes the commit of a queued machine in the subscriptions to an app, unless they
 // have one already.
-func (i *interests) timeMachine(app fleet.App, t commitTime) {
-	for _, s := range i.apps[app] {
+func (i interests) timeMachine(app fleet.App, t commitTime) {
+	for _, s := range i[Target{App: app}] {
 		if _, queued := s.queue.has[t.key]; queued && s.timed.wall == 0 {
 			s.timed = t
 		}
@@ -135,42 +95,22 @@ func queueKey(subs []*Subscription, k record.Key, wake wakeups) int {
 
 // overflowAll marks all queues as overflowed, so that every watch restarts with a
 // snapshot.
-func (i *interests) overflowAll() wakeups {
+func (i interests) overflowAll() wakeups {
 	wake := wakeups{}
-	lose := func(subs []*Subscription) {
+	for _, subs := range i {
 		for _, s := range subs {
 			s.queue.overflowed = true
 			s.inbox.add(s, wake)
 		}
 	}
-	for _, subs := range i.apps {
-		lose(subs)
-	}
-	for _, subs := range i.tables {
-		lose(subs)
-	}
-	for _, subs := range i.keys {
-		lose(subs)
-	}
 	return wake
-}
-
-func addTo[K comparable](m map[K][]*Subscription, k K, s *Subscription) { m[k] = append(m[k], s) }
-
-func removeFrom[K comparable](m map[K][]*Subscription, k K, s *Subscription) {
-	if i := slices.Index(m[k], s); i >= 0 {
-		m[k] = slices.Delete(m[k], i, i+1)
-	}
-	if len(m[k]) == 0 {
-		delete(m, k)
-	}
 }
 
 // subscribe registers a subscription. Its changes are queued from now on.
 func (h *Hub) subscribe(what Target, in *inbox, owner *interest) *Subscription {
 	s := &Subscription{target: what, inbox: in, owner: owner, queue: queue{limit: queueLimit}}
 	h.mu.Lock()
-	h.interests.add(s)
+	h.interests[what] = append(h.interests[what], s)
 	h.mu.Unlock()
 	h.metrics.interests.Inc()
 	return s
@@ -178,7 +118,10 @@ func (h *Hub) subscribe(what Target, in *inbox, owner *interest) *Subscription {
 
 func (h *Hub) unsubscribe(s *Subscription) {
 	h.mu.Lock()
-	h.interests.remove(s)
+	h.interests[s.target] = slices.DeleteFunc(h.interests[s.target], func(other *Subscription) bool { return other == s })
+	if len(h.interests[s.target]) == 0 {
+		delete(h.interests, s.target)
+	}
 	h.mu.Unlock()
 	h.metrics.interests.Dec()
 }
@@ -225,7 +168,7 @@ func (h *Hub) nextBatch(s *Subscription, n int) batch {
 // queueKeys queues the keys of a snapshot before all pending changes.
 func (h *Hub) queueKeys(s *Subscription, keys []record.Key) {
 	h.mu.Lock()
-	s.queue.restart(keys, queueLimit)
+	s.queue.restart(keys)
 	h.mu.Unlock()
 }
 
@@ -246,7 +189,7 @@ func (h *Hub) queueApp(s *Subscription) {
 	for i, k := range machines {
 		keys[i] = rowKey(k)
 	}
-	s.queue.restartWith(keys, queueLimit)
+	s.queue.restart(keys)
 }
 
 // appClaims returns the claims of an app. An up-to-date client has exactly these

@@ -59,28 +59,12 @@ func (q *queue) promote(k record.Key) {
 	}
 }
 
-// restart begins a snapshot: it puts keys before the pending changes, clears an
-// overflow, and raises the limit by len(keys).
-func (q *queue) restart(keys []record.Key, limit int) {
+// restart begins a snapshot: it puts keys before the pending changes, clears an overflow, and raises the
+// limit by len(keys). The keys must all differ, and the queue keeps the slice. Most snapshots are sent
+// before anything changes, and then need no map.
+func (q *queue) restart(keys []record.Key) {
 	waiting := q.order
-	*q = queue{limit: limit + len(keys)}
-	if len(keys) > 0 {
-		q.order = make([]record.Key, 0, len(keys))
-		q.has = make(map[record.Key]struct{}, len(keys))
-	}
-	for _, k := range keys {
-		q.add(k)
-	}
-	for _, k := range waiting {
-		q.add(k)
-	}
-}
-
-// restartWith is restart for keys that all differ, and keeps the slice. Most snapshots are sent before
-// anything changes, and then need no map.
-func (q *queue) restartWith(keys []record.Key, limit int) {
-	waiting := q.order
-	*q = queue{order: keys, limit: limit + len(keys)}
+	*q = queue{order: keys, limit: queueLimit + len(keys)}
 	for _, k := range waiting {
 		q.add(k)
 	}

@@ -66,12 +66,10 @@ func (h *Hub) OwnRestore() (OwnRestore, <-chan struct{}) {
 
 // NoteRestore records that this node takes rows from a checkpoint. The time is in Unix milliseconds.
 func (h *Hub) NoteRestore(at int64) {
-	wake := wakeups{}
-	h.mu.Lock()
-	h.restore.here = max(h.restore.here, at)
-	h.raiseRestore(at, wake)
-	h.mu.Unlock()
-	h.wakeSessions(wake)
+	h.update(func(wake wakeups) {
+		h.restore.here = max(h.restore.here, at)
+		h.raiseRestore(at, wake)
+	})
 }
 
 // raiseRestore makes all workers return again, if a restore is the latest. h.mu must be held.

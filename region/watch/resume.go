@@ -14,8 +14,7 @@ import (
 var errMembers = errors.New("machines of the app were added and removed since the watch's resume position: a snapshot is needed")
 
 // resume queues the changes that s has missed since p, and returns the machines that
-// the client had then. An error tells why the client needs a snapshot instead. The cost for an
-// app depends on its own machines and changes only, as a client may resume thousands at once.
+// the client had then. An error tells why the client needs a snapshot instead.
 func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (known []record.Key, err error) {
 	if known, ok := h.unchangedMachines(s.target.App, p); ok {
 		return known, nil
@@ -34,13 +33,15 @@ func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (known []
 			return nil, err
 		}
 	} else {
-		for _, m := range h.history.changes[h.history.after(p.Feed.Sequence):] {
+		for _, m := range h.history.since(p.Feed.Sequence) {
 			if m.table == s.target.Table && (s.target.Key == "" || s.target.Key == m.key) {
 				keys = append(keys, m.key)
 			}
 		}
 	}
-	s.queue.restart(keys, queueLimit)
+	for _, k := range keys {
+		s.queue.add(k) // after an overflow, the session sends a snapshot
+	}
 	return known, nil
 }
 
@@ -76,27 +77,38 @@ func (h *Hub) changedMachines(app fleet.App, p Position) (keys, known []record.K
 			}
 		}
 	}
-	index, first := h.indexHistory(), h.history.after(p.Feed.Sequence)
-	unexplained := len(tail(index.appUnknown, first)) // each may have taken a machine from this app
-	for _, i := range tail(index.apps[app], first) {
-		m := h.history.changes[i]
-		k, _ := machineKey(m.key) // the index has only valid keys
-		if m.table == table.Health {
-			note(k)
-			continue
-		}
-		note(h.machineIndex.MachineKeys(k.ID)...)
-		if m.appKnown && m.appBefore == app {
-			keys, known = append(keys, m.key), append(known, m.key)
-		} else if a, _ := h.machineIndex.AppOf(k); !m.appKnown && a == app && h.machineIndex.IsClaim(k) {
-			unexplained--
+	rows := h.machineIndex.AppKeys(app)
+	ids := make(map[fleet.MachineID]bool, len(rows))
+	for _, k := range rows {
+		ids[k.ID] = true
+	}
+	changedWorkers := map[fleet.Worker]bool{}
+	unexplained := 0 // changes that may have taken a machine from this app
+	for _, m := range h.history.since(p.Feed.Sequence) {
+		switch m.table {
+		case table.Workers:
+			changedWorkers[m.name.Worker] = true
+		case table.Health:
+			note(m.name)
+		case table.Machines:
+			if ids[m.name.ID] {
+				note(h.machineIndex.MachineKeys(m.name.ID)...)
+			}
+			appNow, _ := h.machineIndex.AppOf(m.name)
+			isOurs := appNow == app && h.machineIndex.IsClaim(m.name)
+			if m.appKnown && m.appBefore == app {
+				keys = append(keys, m.key)
+				known = append(known, m.key)
+			} else if !m.appKnown && !isOurs {
+				unexplained++
+			}
 		}
 	}
 	if unexplained > 0 && sumKeys(now) != p.Known {
 		return nil, nil, errMembers
 	}
-	for _, k := range h.machineIndex.AppKeys(app) {
-		if index.workers[k.Worker] > p.Feed.Sequence {
+	for _, k := range rows {
+		if changedWorkers[k.Worker] {
 			note(k)
 		}
 	}
@@ -104,60 +116,6 @@ func (h *Hub) changedMachines(app fleet.App, p Position) (keys, known []record.K
 		keys = append(keys, now...)
 	}
 	return keys, known, nil
-}
-
-// tail returns the elements of a sorted slice that are at least first.
-func tail(sorted []int, first int) []int {
-	i, _ := slices.BinarySearch(sorted, first)
-	return sorted[i:]
-}
-
-// historyIndex finds the changes of the history that concern an app. Its numbers are indexes
-// of history.changes, in ascending order.
-type historyIndex struct {
-	count      int                     // of the changes that it covers
-	apps       map[fleet.App][]int     // changes of machines and of their health
-	appUnknown []int                   // changes of machines without pastChange.appBefore
-	workers    map[fleet.Worker]uint64 // sequence of the last change of each worker's row
-}
-
-// indexHistory brings the index of the history up to date. A machine that moves to another app
-// afterwards has a later change, which both apps get.
-func (h *Hub) indexHistory() *historyIndex {
-	x := &h.history.index
-	if x.apps == nil {
-		x.apps, x.workers = map[fleet.App][]int{}, map[fleet.Worker]uint64{}
-	}
-	for ; x.count < len(h.history.changes); x.count++ {
-		m := h.history.changes[x.count]
-		if m.table == table.Workers {
-			if cols, err := m.key.Columns(); err == nil {
-				x.workers[fleet.Worker(cols[0].Data)] = m.seq
-			}
-		}
-		if m.table != table.Machines && m.table != table.Health {
-			continue
-		}
-		k, err := machineKey(m.key)
-		if err != nil {
-			continue
-		}
-		if m.table == table.Machines && !m.appKnown {
-			x.appUnknown = append(x.appUnknown, x.count)
-		}
-		x.add(m.appBefore)
-		for _, row := range h.machineIndex.MachineRows(k.ID) {
-			x.add(row.App)
-		}
-	}
-	return x
-}
-
-// add lists the change with the index x.count under an app, once.
-func (x *historyIndex) add(app fleet.App) {
-	if list := x.apps[app]; app != "" && (len(list) == 0 || list[len(list)-1] != x.count) {
-		x.apps[app] = append(list, x.count)
-	}
 }
 
 // lastChanges says when the machines of each app last changed for a watcher.

@@ -128,11 +128,11 @@ type session struct {
 	bundles   *watchbundle.Writer[*regionv1.WatchResponse] // nil unless the client has asked for bundles
 	inbox     *inbox
 	interests map[uint64]*interest
-	backlog   backlog     // interests that have not begun
-	pending   []*interest // interests that have begun and have something to send, in the order of their turns
-	pacer     pacer       // zero unless the client is a router
-	routed    routedInterest
-	apps      *appList // nil if the client does not watch the names of apps
+	backlog   backlog             // interests that have not begun
+	pending   []*interest         // interests that have begun and have something to send, in the order of their turns
+	pacer     pacer               // zero unless the client is a router
+	lists     [listKinds]*appList // nil for those that the client does not watch
+	routedDue <-chan time.Time    // asks to send the changes of routed apps
 	status    *regionv1.WatchStatus
 
 	wantsPositions bool // see WatchHello.worker_positions
@@ -210,7 +210,7 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 				return err
 			}
 		}
-		if err := errors.Join(s.sendApps(), s.sendPending(ctx), s.flush()); err != nil {
+		if err := errors.Join(s.sendList(runningApps), s.sendPending(ctx), s.flush()); err != nil {
 			return err
 		}
 		var more <-chan struct{}
@@ -236,8 +236,8 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 			if err := s.request(ctx, req); err != nil {
 				return err
 			}
-		case <-s.routed.due:
-			if err := s.sendRouted(); err != nil {
+		case <-s.routedDue:
+			if err := s.sendList(routedApps); err != nil {
 				return err
 			}
 		case <-s.inbox.wake:
@@ -259,7 +259,9 @@ func (s *session) flush() error {
 }
 
 func (s *session) unsubscribeAll() {
-	s.removeApps()
+	for _, l := range s.lists {
+		s.removeList(l)
+	}
 	for _, in := range s.interests {
 		s.Hub.unsubscribe(in.subscription)
 	}
@@ -278,11 +280,8 @@ func (s *session) request(ctx context.Context, req *request) error {
 	case *regionv1.WatchRequest_Remove:
 		if in, ok := s.interests[part.Remove]; ok {
 			s.remove(in)
-		} else if part.Remove == s.routed.id {
-			s.routed = routedInterest{}
-		} else if s.isAppList(part.Remove) {
-			s.removeApps()
 		}
+		s.removeList(s.findList(part.Remove))
 	}
 	return nil // routers send empty requests, so that TCP notices a dead host
 }
@@ -303,10 +302,10 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 		return s.refuse(req, err)
 	}
 	if req.GetRoutedApps() {
-		return s.addRouted(req)
+		return s.addList(req, routedApps)
 	}
 	if req.GetAppNames() {
-		return s.addApps(req)
+		return s.addList(req, runningApps)
 	}
 	if what.Table != "" {
 		// The rows come from the store. If the hub lags behind it, an earlier write would

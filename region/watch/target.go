@@ -16,7 +16,7 @@ func (s *session) checkTarget(req *regionv1.WatchInterest) (Target, error) {
 	switch {
 	case id == 0:
 		return Target{}, errors.New("interest id 0 is reserved for the stream itself: choose another id")
-	case s.interests[id] != nil || id == s.routed.id || s.isAppList(id):
+	case s.interests[id] != nil || s.findList(id) != nil:
 		return Target{}, fmt.Errorf("interest id %d is already in use on this stream", id)
 	case req.GetRoutedApps(), req.GetAppNames():
 		return Target{}, nil

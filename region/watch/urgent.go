@@ -25,7 +25,7 @@ func (h *Hub) markUrgent(c store.Change, rows int) {
 		return
 	}
 	app, _ := h.machineIndex.AppOf(k)
-	for _, s := range h.interests.apps[app] {
+	for _, s := range h.interests[Target{App: app}] {
 		if fails {
 			s.queue.promote(c.Key)
 		}

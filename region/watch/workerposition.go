@@ -42,7 +42,7 @@ func (s *session) sentPositions(ctx context.Context) ([]*clusterv1.Point, error)
 	if err := s.Hub.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.sendApps(); err != nil { // the positions say that the client knows of every app
+	if err := s.sendList(runningApps); err != nil { // the positions say that the client knows of every app
 		return nil, err
 	}
 	s.collectDirty()

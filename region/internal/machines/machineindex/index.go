@@ -41,8 +41,7 @@ type Index struct {
 	states    map[claim.State]int
 	handovers map[fleet.MachineID][]claim.Verdict // see OpenHandovers
 
-	routed     groups[fleet.App] // claims with a route
-	routedApps *AppSet           // last result of RoutedApps; nil if an app was added since
+	routed groups[fleet.App] // claims with a route
 
 	excluded map[*entry]bool // see IsExcluded
 	failing  map[Key]bool    // see SetFailing
@@ -316,6 +315,9 @@ func (x *Index) HasClaims(app fleet.App) bool {
 	}
 	return false
 }
+
+// HasRoute reports whether an app has a claim with a route.
+func (x *Index) HasRoute(app fleet.App) bool { return len(x.routed[app]) > 0 }
 
 // Apps returns the apps that have rows, in no particular order.
 func (x *Index) Apps() []fleet.App { return slices.Collect(maps.Keys(x.apps)) }

@@ -51,7 +51,7 @@ func (x *Index) Put(row Row) Effect {
 	})
 	t.Displaced = x.rowChanged(k, before, e)
 	if row.Routed && row.IsClaim() {
-		x.markRouted(e)
+		x.routed.add(e.app.Value(), e)
 	}
 	if row.Excluded {
 		x.excluded[e] = true
