@@ -35,6 +35,17 @@ type Key struct {
 	ID     fleet.MachineID
 }
 
+// Named is a message about one machine.
+type Named interface {
+	GetWorker() string
+	GetId() string
+}
+
+// KeyOf returns the key in a message. It may be invalid.
+func KeyOf(m Named) Key {
+	return Key{Worker: fleet.Worker(m.GetWorker()), ID: fleet.MachineID(m.GetId())}
+}
+
 // Compare orders keys by worker, and then by id.
 func Compare(a, b Key) int {
 	if a.Worker != b.Worker {

@@ -14,7 +14,7 @@ type gateway struct {
 	connected  bool
 	lostReason string // why the last stream failed; empty if none has failed since an app is watched
 	lastID     uint64 // of an interest
-	requests   []*regionv1.WatchRequest
+	requests   follow.Requests
 
 	hasStatus  bool          // on this stream
 	status     coverage.Part // the gateway's last status of itself
@@ -51,13 +51,13 @@ func (g *gateway) add(interest *regionv1.WatchInterest) uint64 {
 	g.lastID++
 	interest.Id = g.lastID
 	if g.connected {
-		g.requests = append(g.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: interest}})
+		g.requests.Add(interest)
 	}
 	return g.lastID
 }
 
 func (g *gateway) remove(id uint64) {
 	if g.connected {
-		g.requests = append(g.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Remove{Remove: id}})
+		g.requests.Remove(id)
 	}
 }

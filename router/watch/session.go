@@ -273,11 +273,6 @@ func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchR
 	s.out = append(s.out, Message{App: app, Region: region, Other: resp})
 }
 
-// SendRegionList sends the settings of all regions.
-func (s *Session) SendRegionList(list *routerv1.RegionList) {
-	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
-}
-
 // Send queues a message that is no news of a region, such as a question about a trial.
 func (s *Session) Send(resp *routerv1.WatchResponse) {
 	s.send(fleet.App(resp.GetApp()), fleet.Region(resp.GetRegion()), resp)

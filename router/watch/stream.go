@@ -3,11 +3,11 @@ package watch
 import (
 	"fmt"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/content"
+	"github.com/firebreak-dev/firebreak/router/follow"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -88,7 +88,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, machine packed.Machine, now
 			r.queueStatus(it, it.subscribers) // they wait for a long list only while it grows
 		}
 	case *regionv1.WatchResponse_Gone:
-		if k := (Key{Worker: fleet.Worker(e.Gone.GetWorker()), ID: fleet.MachineID(e.Gone.GetId())}); k.IsValid() {
+		if k := follow.KeyOf(e.Gone); k.IsValid() {
 			r.follower.Gone(store{r, it}, k, at, e.Gone.GetEnded())
 		}
 	case *regionv1.WatchResponse_Resync:
@@ -102,7 +102,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, machine packed.Machine, now
 }
 
 func (r *Region) upsert(it *interest, m *regionv1.Machine, received packed.Machine, at claim.Position) (err error) {
-	k := Key{Worker: fleet.Worker(m.GetWorker()), ID: fleet.MachineID(m.GetId())}
+	k := follow.KeyOf(m)
 	switch {
 	case !k.IsValid():
 		return fmt.Errorf("it sent a machine with an invalid name: %q of worker %q", m.GetId(), m.GetWorker())

@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/follow"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
@@ -187,8 +188,7 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	hello := &regionv1.WatchHello{Client: "router/" + h.self, WorkerPositions: true, Bundles: true}
-	if err := stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}); err != nil {
+	if err := stream.Send(follow.Hello("router/" + h.self)); err != nil {
 		_, rerr := stream.Recv() // Recv returns the reason
 		return errors.Join(err, rerr)
 	}

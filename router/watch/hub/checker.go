@@ -53,19 +53,12 @@ func withheldRows(rows []*routerv1.WithheldRow, now time.Duration) map[fleet.Reg
 	out := map[fleet.Region][]gate.Withheld{}
 	for _, row := range rows[:min(len(rows), maxWithheld)] {
 		age := time.Duration(min(max(row.GetAgeMs(), 0), maxAgeMs)) * time.Millisecond
-		one := gate.Withheld{App: fleet.App(row.GetApp()), Key: keyOf(row), Since: now - age}
+		one := gate.Withheld{App: fleet.App(row.GetApp()), Key: follow.KeyOf(row), Since: now - age}
 		if region := fleet.Region(row.GetRegion()); region.Check() == nil && one.IsValid() && one.App.Check() == nil {
 			out[region] = append(out[region], one)
 		}
 	}
 	return out
-}
-
-func keyOf(m interface {
-	GetWorker() string
-	GetId() string
-}) follow.Key {
-	return follow.Key{Worker: fleet.Worker(m.GetWorker()), ID: fleet.MachineID(m.GetId())}
 }
 
 // joinRegions gives the proxy's state to the gates that lack it.
@@ -116,7 +109,7 @@ func (k *checker) answer(a *routerv1.TrialAnswer) {
 	}
 	survived := make([]gate.RowVersion, len(a.GetSurvived()))
 	for i, row := range a.GetSurvived() {
-		survived[i] = gate.RowVersion{Key: keyOf(row), Digest: content.Digest(row.GetDigest())}
+		survived[i] = gate.RowVersion{Key: follow.KeyOf(row), Digest: content.Digest(row.GetDigest())}
 	}
 	k.client.feeds[region].exchange(func(core *watch.Region) {
 		core.Gate.Answer(k.client.id, fleet.App(a.GetApp()), survived, a.GetUntested())

@@ -43,5 +43,5 @@ func (c *Client) sendRegionList() {
 		info.Locality = s.locality
 		list.Regions = append(list.Regions, info)
 	}
-	c.session.SendRegionList(list)
+	c.session.Send(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/follow"
 )
 
 const redialEvery = 500 * time.Millisecond
@@ -114,8 +115,7 @@ func (w *Watcher) greet(ctx context.Context, l *link) (err error) {
 	if p, ok := peer.FromContext(l.stream.Context()); ok && w.Guard != nil {
 		l.release = w.Guard(p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates, l.cancel)
 	}
-	hello := &regionv1.WatchHello{Client: "proxy/" + w.Client, WorkerPositions: true, Bundles: true}
-	_ = l.stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}) // Recv returns the reason
+	_ = l.stream.Send(follow.Hello("proxy/" + w.Client)) // Recv returns the reason
 	first, err := l.stream.Recv()
 	l.first = first.GetStatus()
 	l.ready = isReady(l.first)

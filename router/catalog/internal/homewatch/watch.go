@@ -31,7 +31,7 @@ type watch struct {
 
 // streamState begins anew with each stream.
 type streamState struct {
-	requests []*regionv1.WatchRequest // not sent yet
+	requests follow.Requests
 	lastID   uint64
 	byID     map[uint64]*interest
 	unlisted map[uint64]bool // interests whose snapshot is not complete
@@ -81,7 +81,7 @@ func (w *watch) begin(first *regionv1.WatchStatus, wanted []string) {
 
 func (w *watch) request(add *regionv1.WatchInterest) {
 	w.unlisted[add.GetId()] = true
-	w.requests = append(w.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: add}})
+	w.requests.Add(add)
 }
 
 func (w *watch) add(app string) {
@@ -117,7 +117,7 @@ func (w *watch) updateInterest(app string) {
 		delete(w.apps, app)
 		delete(w.byID, it.id)
 		delete(w.unlisted, it.id)
-		w.requests = append(w.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Remove{Remove: it.id}})
+		w.requests.Remove(it.id)
 		w.events = append(w.events, core.NodeEvent{Kind: core.NodeUnwatch, App: app, All: w.all})
 	}
 }
@@ -158,13 +158,11 @@ func (w *watch) stepApp(it *interest, msg *regionv1.WatchResponse) {
 	gone := msg.GetGone()
 	row := core.NodeRow{Machine: m, Gone: gone, Position: claim.PositionOf(msg.GetWorkerPosition())}
 	switch listing := w.unlisted[it.id]; {
-	case m != nil && (fleet.Worker(m.GetWorker()).Check() != nil || fleet.MachineID(m.GetId()).Check() != nil):
+	case m != nil && !follow.KeyOf(m).IsValid():
 	case m != nil && listing:
 		it.snapshot = append(it.snapshot, row)
 	case gone != nil && listing:
-		it.snapshot = slices.DeleteFunc(it.snapshot, func(r core.NodeRow) bool {
-			return r.Machine.GetWorker() == gone.GetWorker() && r.Machine.GetId() == gone.GetId()
-		})
+		it.snapshot = slices.DeleteFunc(it.snapshot, func(r core.NodeRow) bool { return follow.KeyOf(r.Machine) == follow.KeyOf(gone) })
 		if gone.GetEnded() {
 			it.ended = append(it.ended, row)
 		}
@@ -184,25 +182,20 @@ func (w *watch) reportEnds(it *interest) {
 	if len(it.ended) == 0 {
 		return
 	}
-	listed := map[[2]string]bool{}
+	listed := map[follow.Key]bool{}
 	for _, r := range it.snapshot {
-		listed[[2]string{r.Machine.GetWorker(), r.Machine.GetId()}] = true
+		listed[follow.KeyOf(r.Machine)] = true
 	}
-	ends := slices.DeleteFunc(it.ended, func(r core.NodeRow) bool { return listed[[2]string{r.Gone.GetWorker(), r.Gone.GetId()}] })
+	ends := slices.DeleteFunc(it.ended, func(r core.NodeRow) bool { return listed[follow.KeyOf(r.Gone)] })
 	w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Rows: ends})
 }
 
 func (w *watch) stepAppNames(msg *regionv1.WatchResponse) {
-	switch {
-	case msg.GetSynced() != nil:
+	if msg.GetSynced() != nil {
 		delete(w.unlisted, appNamesID)
 		w.updateInterests()
-	case msg.GetAppNames() != nil:
-		w.changeApps(msg.GetAppNames())
 	}
-}
-
-func (w *watch) changeApps(names *regionv1.AppNames) {
+	names := msg.GetAppNames()
 	for _, app := range names.GetAdded() {
 		if fleet.App(app).Check() == nil {
 			w.running[app] = true
