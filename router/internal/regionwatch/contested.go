@@ -41,36 +41,39 @@ func (c *contestFinder) list(watches *Set) []contestedMachine {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.foundAt) > contestCacheTime {
-		c.found, c.foundAt = findContests(watches.runningTwice()), time.Now()
+		c.found, c.foundAt = watches.findContests(), time.Now()
 	}
 	return c.found
 }
 
-// findContests returns the machines that are started in several regions, by the rules of
-// package claim.
-func findContests(running map[fleet.Region][]*regionv1.Machine) (out []contestedMachine) {
-	first, several := map[string]fleet.Region{}, map[string]*machineClaims{}
-	for region, list := range running {
-		for _, m := range list {
-			if at, ok := first[m.GetId()]; !ok {
-				first[m.GetId()] = region
-			} else if at != region {
-				several[m.GetId()] = &machineClaims{}
-			}
-		}
-	}
-	if len(several) == 0 {
+// findContests returns the machines of the watched apps that are started in several regions, by the rules
+// of package claim. Regions whose watch is not live have none. It decodes only machines whose id may occur
+// more than once.
+func (s *Set) findContests() (out []contestedMachine) {
+	s.mu.Lock()
+	watches := slices.Collect(maps.Values(s.watches))
+	s.mu.Unlock()
+	if len(watches) < 2 {
 		return nil
 	}
-	for region, list := range running {
-		for _, m := range list {
-			if all := several[m.GetId()]; all != nil {
-				all.regions, all.machines = append(all.regions, region), append(all.machines, m)
-			}
-		}
+	twice := repeatedIDs(watches)
+	if len(twice) == 0 {
+		return nil
 	}
-	for _, id := range slices.Sorted(maps.Keys(several)) {
-		if places := several[id].locations(); places != nil {
+	running := map[string]machineClaims{}
+	for _, h := range watches {
+		h.eachLiveMachine(func(p packed.Machine) {
+			if !twice[hashID(p)] {
+				return
+			}
+			if m := p.Unpack(); m.GetCurrent() && claim.StateOf(m) == claim.Started {
+				all := running[m.GetId()]
+				running[m.GetId()] = machineClaims{append(all.regions, h.name), append(all.machines, m)}
+			}
+		})
+	}
+	for _, id := range slices.Sorted(maps.Keys(running)) {
+		if places := running[id].locations(); places != nil {
 			out = append(out, contestedMachine{id, places})
 		}
 	}
@@ -85,7 +88,7 @@ type machineClaims struct {
 
 // locations returns where the machine runs, or nil if that is in fewer than two regions.
 // Two copies within one region raise an alarm there.
-func (c *machineClaims) locations() []string {
+func (c machineClaims) locations() []string {
 	shown := map[fleet.Region]bool{}
 	epochs := map[string]uint64{}
 	for i, m := range watch.ResolveClaims(c.regions, c.machines) {
@@ -111,33 +114,6 @@ func (s *Set) Alarms() (out alarm.Findings) {
 	}
 	if more := len(all) - len(out); more > 0 {
 		out.Raise(alarm.MoreInRegions, alarm.Args{"count": strconv.Itoa(more)})
-	}
-	return out
-}
-
-// runningTwice returns the current and started machines of the watched apps, by region, whose id
-// may occur more than once. Regions whose watch is not live have none. It decodes no other machine.
-func (s *Set) runningTwice() map[fleet.Region][]*regionv1.Machine {
-	s.mu.Lock()
-	watches := slices.Collect(maps.Values(s.watches))
-	s.mu.Unlock()
-	if len(watches) < 2 {
-		return nil
-	}
-	twice := repeatedIDs(watches)
-	if len(twice) == 0 {
-		return nil
-	}
-	out := map[fleet.Region][]*regionv1.Machine{}
-	for _, h := range watches {
-		h.eachLiveMachine(func(p packed.Machine) {
-			if !twice[hashID(p)] {
-				return
-			}
-			if m := p.Unpack(); m.GetCurrent() && claim.StateOf(m) == claim.Started {
-				out[h.name] = append(out[h.name], m)
-			}
-		})
 	}
 	return out
 }

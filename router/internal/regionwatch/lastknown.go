@@ -65,16 +65,21 @@ func readLastMachines(path, fleetName string, now instant.Instant, log *slog.Log
 }
 
 func encodeMachines(fleetName string, f machinesFile) []byte {
-	regions := f.regions
+	regions := maps.Clone(f.regions)
 	room := min(maxSaved, maxFileBytes/max(1, len(regions))) // keeps the whole file below the limit for reading
-	size := 0
-	for _, saved := range regions {
-		size += min(room, encodedSize(saved.Apps)) + len(saved.Marks)
+	size := 1024                                             // an upper estimate, so that the buffer need not grow
+	for name, saved := range regions {
+		saved.Apps = newestApps(saved.Apps, room-len(saved.Marks))
+		regions[name] = saved
+		size += len(saved.Marks)
+		for _, l := range saved.Apps {
+			size += l.Size()
+		}
 	}
-	b := varint.AppendString(append(make([]byte, 0, 1024+size), machinesMagic...), fleetName)
+	b := varint.AppendString(append(make([]byte, 0, size), machinesMagic...), fleetName)
 	b = binary.AppendUvarint(b, uint64(len(regions)))
 	for _, name := range slices.Sorted(maps.Keys(regions)) {
-		lasts := newestApps(regions[name].Apps, room-len(regions[name].Marks))
+		lasts := regions[name].Apps
 		b = binary.AppendUvarint(varint.AppendString(b, string(name)), uint64(len(lasts)))
 		for _, l := range lasts {
 			at := l.At.UnixNano - l.At.UnixNano%savedTimeStep
@@ -89,7 +94,7 @@ func encodeMachines(fleetName string, f machinesFile) []byte {
 	b = append(b, marksMagic...)
 	for _, name := range slices.Sorted(maps.Keys(regions)) {
 		b = varint.AppendString(b, string(regions[name].Marks))
-		for _, l := range newestApps(regions[name].Apps, room-len(regions[name].Marks)) {
+		for _, l := range regions[name].Apps {
 			b = append(b, 0)
 			if l.Untried {
 				b[len(b)-1] = 1
@@ -122,18 +127,6 @@ func readRemovals(d *varint.Reader) map[fleet.Region]int64 {
 		removals[name] = d.Varint()
 	}
 	return removals
-}
-
-// encodedSize estimates the bytes of a region in the file, so that its buffer need not grow.
-func encodedSize(lasts []watch.LastKnown) int {
-	size := 64
-	for _, l := range lasts {
-		size += len(l.App) + 16
-		for _, m := range l.Machines {
-			size += len(m) + 2
-		}
-	}
-	return size
 }
 
 // newestApps returns the last elements of lasts, as many as fit into room bytes.

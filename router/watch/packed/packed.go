@@ -89,23 +89,15 @@ func nextField(b []byte) (field protowire.Number, size int) {
 
 // Metadata returns the machine's metadata without decoding the rest. It shares m's memory.
 func (m Machine) Metadata() string {
-	text, _ := protowire.ConsumeBytes(m.value(metadataField))
-	return unsafe.String(unsafe.SliceData(text), len(text))
+	var part regionv1.Machine
+	m.decodeServing(&part)
+	return part.GetMetadata()
 }
 
-// value returns the bytes of a field after its tag of one byte, or nil.
-func (m Machine) value(wanted protowire.Number) []byte {
-	for rest := m.bytes(); len(rest) > 0; {
-		field, size := nextField(rest)
-		if size < 0 {
-			return nil
-		}
-		if field == wanted {
-			return rest[1:size]
-		}
-		rest = rest[size:]
-	}
-	return nil
+// Serves returns the result of endpoint.Serves, and decodes only the fields that it needs.
+func (m Machine) Serves() bool {
+	var part regionv1.Machine
+	return m.decodeServing(&part) && endpoint.Serves(&part)
 }
 
 // The numbers of the fields that endpoint.Serves reads.
@@ -115,9 +107,8 @@ const (
 	suspectField  = 22
 )
 
-// Serves returns the result of endpoint.Serves, and decodes only the fields that it needs.
-func (m Machine) Serves() bool {
-	var part regionv1.Machine
+// decodeServing sets those fields in part. It returns false if m is malformed.
+func (m Machine) decodeServing(part *regionv1.Machine) bool {
 	for rest := m.bytes(); len(rest) > 0; {
 		field, size := nextField(rest)
 		if size < 0 {
@@ -135,5 +126,5 @@ func (m Machine) Serves() bool {
 		}
 		rest = rest[size:]
 	}
-	return endpoint.Serves(&part)
+	return true
 }
