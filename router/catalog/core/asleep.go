@@ -6,11 +6,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 )
 
-func (c claim) isAsleep() bool {
-	flags, _ := c.machine()
-	return flags&flagAsleep != 0
-}
-
 // canWakeAtHome reports whether a sleeping machine is in the home, on a worker that is up or only restarts.
 func canWakeAtHome(e *Endpoint) bool { return endpoint.AtHome(e) && (!e.Suspect || e.Restarting) }
 
@@ -54,25 +49,8 @@ func awakeNames(ofHome []*HostNames, atHome, asleep []Endpoint) []*HostNames {
 // keepIfSame returns the earlier list of sleeping machines if the next one equals it. So a reader
 // can tell by the slice that nothing has changed.
 func keepIfSame(earlier, next []Endpoint) []Endpoint {
-	if slices.EqualFunc(earlier, next, sameSleeper) {
+	if endpoint.Equal(earlier, next) {
 		return earlier
 	}
 	return next
-}
-
-// sameSleeper compares the fields that a sleeping machine of one app can have.
-func sameSleeper(a, b Endpoint) bool {
-	return a.Machine == b.Machine && a.Worker == b.Worker && a.Region == b.Region && a.Locality == b.Locality &&
-		a.Distance == b.Distance && a.Weight == b.Weight && a.Metadata == b.Metadata &&
-		a.Suspect == b.Suspect && a.Restarting == b.Restarting && a.Silent == b.Silent &&
-		a.Warning == b.Warning && a.Contested == b.Contested && a.Moving == b.Moving &&
-		slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.Services, b.Services) && slices.Equal(a.Tags, b.Tags) &&
-		sameHostNames(a.HostNames, b.HostNames)
-}
-
-func sameHostNames(a, b *HostNames) bool {
-	if a == nil || b == nil {
-		return a == b
-	}
-	return slices.Equal(a.Own, b.Own) && slices.Equal(a.Region, b.Region) && slices.Equal(a.App, b.App)
 }

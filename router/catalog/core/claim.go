@@ -165,6 +165,12 @@ func (c claim) machine() (flags uint64, rest fields) {
 	return flags, rest
 }
 
+// has reports whether a claim's last record has one of some flags.
+func (c claim) has(wanted uint64) bool {
+	flags, _ := c.machine()
+	return flags&wanted != 0
+}
+
 // machineAfter is machine, and also counts the records before the last.
 func (c claim) machineAfter() (flags uint64, rest fields, extraRecords int) {
 	keyLength := len(c.key()) // each record begins with the key

@@ -71,10 +71,7 @@ func (p *Probes) sampleOf(name, region, worker string, from int) (probe.Sample, 
 	return probe.Sample{}, false
 }
 
-func (c claim) hasRoute() bool {
-	flags, _ := c.machine()
-	return flags&flagHasRoute != 0 || c.labels() != ""
-}
+func (c claim) hasRoute() bool { return c.has(flagHasRoute) || c.labels() != "" }
 
 // routedPort returns the port to which a claim's first route leads. A catalog that keeps no routes does
 // not know their services, and takes http.

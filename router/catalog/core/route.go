@@ -131,10 +131,7 @@ func (r *Routes) collectClaims(name string, regions censuses) {
 	r.setClaims(name, found)
 }
 
-func (c claim) isCurrent() bool {
-	flags, _ := c.machine()
-	return flags&(flagRoutable|flagFailing|flagIdle) != 0
-}
+func (c claim) isCurrent() bool { return c.has(flagRoutable | flagFailing | flagIdle) }
 
 func (r *Routes) setClaims(app string, next appClaims) {
 	if old := r.claims[app]; old.runsAtHome == next.runsAtHome && slices.Equal(old.claims, next.claims) {

@@ -38,7 +38,7 @@ func (v version) Addresses() []string {
 
 func (v version) Sockets() (all []evidence.Socket) {
 	cl := claim{data: v.Data}
-	if cl.isAsleep() {
+	if cl.has(flagAsleep) {
 		return nil
 	}
 	addresses, services := cl.sockets()
@@ -107,10 +107,7 @@ func (c claim) withNodeOf(m *regionv1.Machine) string {
 	return c.withFlags(flags)
 }
 
-func (c claim) isRoutable() bool {
-	flags, _ := c.machine()
-	return flags&flagRoutable != 0
-}
+func (c claim) isRoutable() bool { return c.has(flagRoutable) }
 
 // sameSockets reports whether two versions that exist have the same addresses and services.
 func sameSockets(a, b string) bool {

@@ -39,7 +39,7 @@ func (h *home) noteChange(c *catalog.Client, app string) bool {
 		return len(before) > 0
 	}
 	h.machines[app] = machines // also if they are equal, so that the old view can be freed
-	return !sameMachines(machines, before)
+	return !endpoint.Equal(machines, before)
 }
 
 // noteRoutes reports whether the routes of the home region have changed since the last call.

@@ -38,7 +38,7 @@ func (j *job) lacks(app string) error {
 	now, _ := c.Lookup(app)
 	then, used := seen.views[app]
 	pool, _ := backend.PrivateApp(app, now)
-	differs := used && !sameMachines(endpoint.HomeOf(then.Candidates), endpoint.HomeOf(now.Candidates)) ||
+	differs := used && !endpoint.Equal(endpoint.HomeOf(then.Candidates), endpoint.HomeOf(now.Candidates)) ||
 		seen.listed != nil && j.cfg.Apps.Has(app, now) && !slices.Contains(seen.listed, app) ||
 		seen.private != nil && seen.private[app] != pool
 	keptBack := seen.keptBack(app)
@@ -61,34 +61,4 @@ func (j *job) lacks(app string) error {
 		}
 	}
 	return nil
-}
-
-// sameMachines is called for each change of an app, and reflect.DeepEqual would take far longer.
-func sameMachines(a, b []endpoint.Endpoint) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if !sameIdentity(&a[i], &b[i]) || !sameState(&a[i], &b[i]) {
-			return false
-		}
-	}
-	return true
-}
-
-func sameIdentity(a, b *endpoint.Endpoint) bool {
-	return a.Machine == b.Machine && a.Worker == b.Worker && a.Region == b.Region && a.App == b.App && a.Locality == b.Locality &&
-		slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.Services, b.Services) && slices.Equal(a.Tags, b.Tags) &&
-		a.Metadata == b.Metadata && sameHostNames(a.HostNames, b.HostNames)
-}
-
-func sameHostNames(a, b *endpoint.HostNames) bool {
-	return a == b || a != nil && b != nil && slices.Equal(a.Own, b.Own) && slices.Equal(a.Region, b.Region) && slices.Equal(a.App, b.App)
-}
-
-func sameState(a, b *endpoint.Endpoint) bool {
-	return a.Weight == b.Weight && a.Distance == b.Distance && a.Backup == b.Backup &&
-		a.Warning == b.Warning && a.Suspect == b.Suspect && a.Contested == b.Contested && a.Moving == b.Moving &&
-		a.Failing == b.Failing && a.Silent == b.Silent && a.Restarting == b.Restarting && a.Terminating == b.Terminating &&
-		a.Expired == b.Expired && a.Unreachable == b.Unreachable && a.Gone == b.Gone
 }

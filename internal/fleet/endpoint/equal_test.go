@@ -1,15 +1,15 @@
-package template
+package endpoint_test
 
 import (
 	"reflect"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 )
 
 func TestEveryFieldOfAMachineCountsAsAChange(t *testing.T) {
-	for field := range reflect.TypeFor[catalog.Endpoint]().Fields() {
-		changed := make([]catalog.Endpoint, 1)
+	for field := range reflect.TypeFor[endpoint.Endpoint]().Fields() {
+		changed := make([]endpoint.Endpoint, 1)
 		switch v := reflect.ValueOf(&changed[0]).Elem().FieldByIndex(field.Index); v.Kind() {
 		case reflect.String:
 			v.SetString("x")
@@ -22,7 +22,7 @@ func TestEveryFieldOfAMachineCountsAsAChange(t *testing.T) {
 		default:
 			v.SetUint(1)
 		}
-		if sameMachines(changed, make([]catalog.Endpoint, 1)) || !sameMachines(changed, changed) {
+		if endpoint.Equal(changed, make([]endpoint.Endpoint, 1)) || !endpoint.Equal(changed, changed) {
 			t.Errorf("the field %s is compared wrongly", field.Name)
 		}
 	}
