@@ -89,9 +89,7 @@ func (c *Client) routerOrder(n int) []int {
 
 // session connects to one router, and serves its stream until that ends.
 func (c *Client) session(ctx context.Context, addr string) error {
-	opening, cancel := c.cfg.limitOpening(ctx)
-	defer cancel()
-	l, err := c.openLink(opening, addr)
+	l, err := c.openLink(ctx, addr)
 	if err != nil {
 		return err
 	}

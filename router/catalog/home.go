@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -64,15 +63,6 @@ func (c *Client) openHome(nodes *tls.Config) {
 	if !cfg.NoCanary { // otherwise it is no proxy
 		c.home.watcher.Answer = c.answer
 	}
-}
-
-// limitOpening limits the time in which a router must accept a stream. With a home, the next router
-// must have its turn before the catalog is settled.
-func (c Config) limitOpening(ctx context.Context) (context.Context, context.CancelFunc) {
-	if c.Home == "" {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeout(ctx, patience.RouterPong)
 }
 
 // followGateways regularly asks a router for the gateways of the home, until ctx ends.

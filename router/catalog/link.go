@@ -123,6 +123,11 @@ type link struct {
 
 // openLink returns a link that outlives ctx, so that it can say goodbye. The caller closes it.
 func (c *Client) openLink(ctx context.Context, addr string) (*link, error) {
+	if c.cfg.Home != "" { // the next router must have its turn before the catalog is settled
+		limited, cancel := context.WithTimeout(ctx, patience.RouterPong)
+		defer cancel()
+		ctx = limited
+	}
 	conn, err := dial(addr, c.cfg.TLS)
 	if err != nil {
 		return nil, fmt.Errorf("dial: %w", err)

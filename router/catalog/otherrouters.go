@@ -132,9 +132,7 @@ func (s *trialStream) run(ctx context.Context) {
 
 func (s *trialStream) session(ctx context.Context) error {
 	c := s.catalog
-	opening, cancel := c.cfg.limitOpening(ctx)
-	defer cancel()
-	l, err := c.openLink(opening, s.address)
+	l, err := c.openLink(ctx, s.address)
 	if err != nil {
 		return err
 	}

@@ -24,15 +24,18 @@ func PoolOf(r route.Route) Pool {
 }
 
 // Name returns the SafeName of the pool.
-func (p Pool) Name() string {
-	name := p.App + "/" + p.Service + "/" + p.Protocol
+func (p Pool) Name() string { return SafeName(p.Text()) }
+
+// Text returns APP/SERVICE/PROTOCOL, perhaps with "/foreign" and "@HOST".
+func (p Pool) Text() string {
+	text := p.App + "/" + p.Service + "/" + p.Protocol
 	if p.SkipsHome {
-		name += "/foreign"
+		text += "/foreign"
 	}
 	if p.Host != "" {
-		name += "@" + p.Host
+		text += "@" + p.Host
 	}
-	return SafeName(name)
+	return text
 }
 
 // Selector selects the pool among the candidates of its app.

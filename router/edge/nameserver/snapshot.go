@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -94,16 +95,10 @@ func (s *snapshots) refresh(name string) {
 }
 
 func (s *snapshots) run(ctx context.Context) error {
-	ticker := time.NewTicker(forgetAfter)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			s.sweep()
-		}
+	for backoff.Wait(ctx, forgetAfter) == nil {
+		s.sweep()
 	}
+	return nil
 }
 
 // sweep drops the apps that have had no query since the last sweep.

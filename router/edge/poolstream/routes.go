@@ -122,16 +122,7 @@ func share(pools []backend.Pool, view catalog.View) map[backend.Pool]backend.Poo
 }
 
 // nameOf returns the name of a route's pool. No name that a client may add begins like it.
-func nameOf(p backend.Pool) string {
-	name := "@" + p.App + "/" + p.Service + "/" + p.Protocol
-	if p.SkipsHome {
-		name += "/foreign"
-	}
-	if p.Host != "" {
-		name += "@" + p.Host
-	}
-	return name
-}
+func nameOf(p backend.Pool) string { return "@" + p.Text() }
 
 // send adds the routes that have changed to u. The client may have routes from an earlier stream. It keeps
 // them until the table is complete, because they may be those of a region that the edge has not heard yet.

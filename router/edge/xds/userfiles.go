@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certdir"
@@ -37,12 +38,7 @@ func (d *directories) read() *userFiles {
 }
 
 func (d *directories) run(ctx context.Context) {
-	for {
-		select {
-		case <-beat.Next(time.Second):
-		case <-ctx.Done():
-			return
-		}
+	for backoff.Wait(ctx, beat.Until(time.Second)) == nil {
 		last := d.last.Load()
 		if next := d.read(); next.certificates != last.certificates || next.settings != last.settings {
 			d.last.Store(next)
