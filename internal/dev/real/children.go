@@ -1,6 +1,7 @@
 package real
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,33 +27,21 @@ import (
 	"github.com/firebreak-dev/firebreak/region/reseed"
 )
 
-// thread is an operating system thread that starts all child processes. The kernel kills the
-// children when this thread ends, which it does only with this process.
-type thread struct{ todo chan func() }
-
-func newThread(binary string) (*thread, error) {
-	if _, err := exec.LookPath(binary); err != nil {
-		return nil, fmt.Errorf("find the binary for the nodes: %w", err)
-	}
-	t := &thread{todo: make(chan func())}
+// StartChild starts a process, and calls ended with the result of its Wait. The kernel sends a Pdeathsig when
+// the thread that has started the child ends, so that thread is kept until then.
+func StartChild(cmd *exec.Cmd, ended func(error)) error {
+	started := make(chan error)
 	go func() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread() // its end would kill children that other goroutines started on it earlier
-		for do := range t.todo {
-			do()
+		err := cmd.Start()
+		started <- err
+		if err == nil {
+			ended(cmd.Wait())
 		}
 	}()
-	return t, nil
+	return <-started
 }
-
-func (t *thread) start(cmd *exec.Cmd) error {
-	result := make(chan error)
-	t.todo <- func() { result <- cmd.Start() }
-	return <-result
-}
-
-// close ends the thread. All children have ended before.
-func (t *thread) close() { close(t.todo) }
 
 // stopWithin is how long a child process has to end after SIGTERM.
 const stopWithin = 15 * time.Second
@@ -89,8 +78,18 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = stopWithin
-	if err := f.children.start(cmd); err != nil {
-		ours.Close()
+	detach := f.cfg.Links.Attach(link.Node(r.node.String()), ours)
+	err = StartChild(cmd, func(err error) {
+		defer close(r.ended)
+		defer detach()
+		err = cmp.Or(err, errUnasked)
+		if cmd.ProcessState.ExitCode() > 0 {
+			err = fmt.Errorf("%w; last log line: %s", err, lastLine(log.Name()))
+		}
+		r.err = fmt.Errorf("%w (its log is %s)", err, log.Name())
+	})
+	if err != nil {
+		detach()
 		return err
 	}
 	r.pid = cmd.Process.Pid
@@ -101,19 +100,6 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 		}
 		return cmd.Process.Signal(syscall.SIGCONT)
 	}
-	detach := f.cfg.Links.Attach(link.Node(r.node.String()), ours)
-	go func() {
-		defer close(r.ended)
-		defer detach()
-		r.err = cmd.Wait()
-		if r.err == nil {
-			r.err = errUnasked
-		}
-		if cmd.ProcessState.ExitCode() > 0 {
-			r.err = fmt.Errorf("%w; last log line: %s", r.err, lastLine(log.Name()))
-		}
-		r.err = fmt.Errorf("%w (its log is %s)", r.err, log.Name())
-	}()
 	return nil
 }
 

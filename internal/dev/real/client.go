@@ -2,7 +2,9 @@ package real
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -112,6 +114,34 @@ func (c *Client) Release(ctx context.Context, n devfleet.Node, hash string) erro
 		return fmt.Errorf("node %v: %w", n, err)
 	}
 	return nil
+}
+
+// Call sends a body as JSON, or a GET request if the body is nil. Any status but 200 is an error. The caller
+// closes the answer.
+func Call(ctx context.Context, client *http.Client, url string, body any) (answer io.ReadCloser, err error) {
+	method := http.MethodGet
+	var text []byte
+	if body != nil {
+		method = http.MethodPost
+		if text, err = json.Marshal(body); err != nil {
+			return nil, err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusOK {
+		defer resp.Body.Close()
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 512)) // the status alone will do
+		return nil, fmt.Errorf("%s: %s: %s", url, resp.Status, bytes.TrimSpace(reason))
+	}
+	return resp.Body, nil
 }
 
 // Metrics returns what a node counts, by name with labels, as in

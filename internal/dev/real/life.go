@@ -110,7 +110,7 @@ func (f *Fleet) launch(n devfleet.Node) (*run, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	r := &run{node: n, stop: stop, quiet: func() {}, ended: make(chan struct{})}
 	launch := f.launchInside
-	if f.children != nil {
+	if f.cfg.Processes {
 		launch = f.launchChild
 	}
 	if err := launch(ctx, r); err != nil {

@@ -25,6 +25,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -75,12 +76,11 @@ type Fleet struct {
 	Client
 	paths
 	wallClock
-	cfg      Config
-	ports    *ports
-	edge     *identity.Source   // of EdgeTLS
-	children *thread            // their parent; nil if all nodes are in this process
-	members  map[string]*member // by name of the node
-	closing  chan struct{}
+	cfg     Config
+	ports   *ports
+	edge    *identity.Source   // of EdgeTLS
+	members map[string]*member // by name of the node
+	closing chan struct{}
 
 	listed   atomic.Bool // dev.json was written
 	onReseed atomic.Pointer[func(devfleet.Node) func()]
@@ -151,8 +151,8 @@ func (f *Fleet) open() (err error) {
 		return err
 	}
 	if f.cfg.Processes {
-		if f.children, err = newThread(f.cfg.Binary); err != nil {
-			return err
+		if _, err := exec.LookPath(f.cfg.Binary); err != nil {
+			return fmt.Errorf("find the binary for the nodes: %w", err)
 		}
 	}
 	return f.connect()
@@ -205,9 +205,6 @@ func (f *Fleet) Close() error {
 		}
 	}
 	f.watching.Wait()
-	if f.children != nil {
-		f.children.close()
-	}
 	f.ports.releaseAll()
 	errs := []error{f.Client.close()}
 	if f.paths.temporary != "" && f.cfg.Dir != nil {

@@ -5,9 +5,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 )
 
 // stopWithin is how long a process has to end after SIGTERM.
@@ -32,17 +33,11 @@ func start(dir string, env []string, program string, args ...string) (*process, 
 	cmd := exec.Command(program, args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), env...), log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
-	started := make(chan error)
-	go func() {
-		runtime.LockOSThread() // Pdeathsig is about the thread that starts the child
-		defer runtime.UnlockOSThread()
-		err := cmd.Start()
-		if started <- err; err == nil {
-			p.result = cmd.Wait()
-			close(p.ended)
-		}
-	}()
-	if err := <-started; err != nil {
+	err = real.StartChild(cmd, func(err error) {
+		p.result = err
+		close(p.ended)
+	})
+	if err != nil {
 		return nil, err
 	}
 	p.pid = cmd.Process.Pid

@@ -221,16 +221,11 @@ func (h *Host) StartEdge(ctx context.Context) (err error) {
 	}
 	h.edge.name = "the edge"
 	return h.edge.await(ctx, func(ctx context.Context) bool {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.Admin+"/readyz", nil)
-		if err != nil {
-			return false
+		answer, err := real.Call(ctx, client, "http://"+h.Admin+"/readyz", nil)
+		if err == nil {
+			answer.Close()
 		}
-		resp, err := client.Do(req)
-		if err != nil {
-			return false
-		}
-		resp.Body.Close()
-		return resp.StatusCode == http.StatusOK
+		return err == nil
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -105,18 +104,10 @@ func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error)
 }
 
 func getJSON(ctx context.Context, url string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	answer, err := real.Call(ctx, http.DefaultClient, url, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 512)) // the status alone will do
-		return fmt.Errorf("%s: %s: %s", url, resp.Status, bytes.TrimSpace(reason))
-	}
-	return json.NewDecoder(resp.Body).Decode(into)
+	defer answer.Close()
+	return json.NewDecoder(answer).Decode(into)
 }

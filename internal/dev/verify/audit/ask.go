@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
@@ -24,25 +24,12 @@ var client = &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{
 
 // post sends JSON to a node or router, and calls each with every JSON value of the answer.
 func post[T any](ctx context.Context, n devfleet.Node, path string, body any, each func(T) error) error {
-	text, err := json.Marshal(body)
+	answer, err := real.Call(ctx, client, "http://"+n.HTTP+path, body)
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.HTTP+path, bytes.NewReader(text))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 512)) // the status alone will do
-		return fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(reason))
-	}
-	for in := json.NewDecoder(resp.Body); ; {
+	defer answer.Close()
+	for in := json.NewDecoder(answer); ; {
 		var value T
 		if err := in.Decode(&value); errors.Is(err, io.EOF) {
 			return nil

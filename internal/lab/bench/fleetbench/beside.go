@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
@@ -98,20 +99,15 @@ func (c *cluster) queried(ctx context.Context, n int64) error {
 func (c *cluster) subscriptionLag(ctx context.Context, writes int) (float64, error) {
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	resp, err := c.agents[1].request(ctx, http.DefaultClient, "subscriptions", "SELECT worker, id, n FROM items")
+	events, err := real.Call(ctx, http.DefaultClient, c.agents[1].url("subscriptions"), "SELECT worker, id, n FROM items")
 	if err != nil {
 		return 0, err
 	}
-	defer resp.Body.Close()
-	lines := bufio.NewScanner(resp.Body)
+	defer events.Close()
+	lines := bufio.NewScanner(events)
 	upTo := func(ctx context.Context, text string) error {
 		defer context.AfterFunc(ctx, hangUp)()
-		for lines.Scan() {
-			if strings.Contains(lines.Text(), text) {
-				return nil
-			}
-		}
-		return errors.Join(fmt.Errorf("the stream (%s) ended before %s", resp.Status, text), lines.Err())
+		return readUpTo(lines, text)
 	}
 	first, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

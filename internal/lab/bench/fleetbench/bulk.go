@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -120,15 +119,7 @@ func (f *bulkFleet) awaitRelease(ctx context.Context, release int) error {
 	prefix := fmt.Sprintf("10.%d.", release)
 	for app := f.apps - 1; app >= 0; app -= max(1, f.apps/50) {
 		want := (f.machines - app + f.apps - 1) / f.apps
-		err := awaitFor(ctx, timeout, 50*time.Millisecond, "the machines of "+appName(app), func() error {
-			got, err := f.resolve(ctx, appName(app))
-			got = slices.DeleteFunc(got, func(address string) bool { return !strings.HasPrefix(address, prefix) })
-			if err == nil && len(got) != want {
-				err = fmt.Errorf("the edge has %d of %d", len(got), want)
-			}
-			return err
-		})
-		if err != nil {
+		if err := f.awaitAddresses(ctx, 50*time.Millisecond, appName(app), prefix, want); err != nil {
 			return err
 		}
 	}

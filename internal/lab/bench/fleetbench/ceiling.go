@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -13,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -65,12 +65,9 @@ func ceiling(ctx context.Context, r *bench.Run, size ceilingSize) error {
 
 // startCeiling starts a fleet and fills it.
 func startCeiling(ctx context.Context, r *bench.Run, size ceilingSize) (f *ceilingFleet, err error) {
-	spec := devfleet.Spec{Workers: size.nodes, Globals: 1, Routers: 1}
+	spec := numberedRegions(size.regions, size.nodes)
 	if size.cpu != nil {
 		spec.Routers = 2 // see loadEdges
-	}
-	for i := range size.regions {
-		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
 	f = &ceilingFleet{run: r, size: size}
 	if f.processes, err = start(ctx, r, real.Config{Spec: spec, Bare: true}); err != nil {
@@ -145,6 +142,18 @@ func (f *ceilingFleet) resolve(ctx context.Context, app string) (addresses []str
 		}
 	}
 	return addresses, nil
+}
+
+// awaitAddresses waits until the edge has so many addresses of an app that begin with a prefix.
+func (f *ceilingFleet) awaitAddresses(ctx context.Context, every time.Duration, app, prefix string, want int) error {
+	return awaitFor(ctx, timeout, every, "the machines of "+app, func() error {
+		got, err := f.resolve(ctx, app)
+		got = slices.DeleteFunc(got, func(address string) bool { return !strings.HasPrefix(address, prefix) })
+		if err == nil && len(got) != want {
+			err = fmt.Errorf("the edge has %d of %d", len(got), want)
+		}
+		return err
+	})
 }
 
 // rest measures each role while nothing changes. Of the nodes of the first region, the largest counts.

@@ -1,9 +1,7 @@
 package fleetbench
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 )
 
 // agent is one node that serves Corrosion's HTTP API: Firebreak's, or the incumbent's.
@@ -111,30 +110,20 @@ func (c *cluster) write(ctx context.Context, at, rows int, sql string, args ...a
 	return err
 }
 
-// request sends a request with a JSON body to an agent. The caller closes the response's body.
-func (a agent) request(ctx context.Context, client *http.Client, what string, body any) (*http.Response, error) {
-	text, err := json.Marshal(body)
-	if err != nil {
-		return nil, err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+a.api+"/v1/"+what, bytes.NewReader(text))
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	return client.Do(req)
-}
+func (a agent) url(what string) string { return "http://" + a.api + "/v1/" + what }
 
 // post returns the answer of an agent.
 func (c *cluster) post(ctx context.Context, at int, what string, body any) (string, error) {
-	resp, err := c.agents[at].request(ctx, c.client, what, body)
+	return fetch(ctx, c.client, c.agents[at].url(what), body)
+}
+
+// fetch returns the whole answer of real.Call.
+func fetch(ctx context.Context, client *http.Client, url string, body any) (string, error) {
+	answer, err := real.Call(ctx, client, url, body)
 	if err != nil {
 		return "", err
 	}
-	defer resp.Body.Close()
-	got, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("agent %s: %s: %s", c.agents[at].name, resp.Status, got)
-	}
+	defer answer.Close()
+	got, err := io.ReadAll(answer)
 	return string(got), err
 }

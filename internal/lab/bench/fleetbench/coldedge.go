@@ -124,14 +124,7 @@ func (f *ceilingFleet) startEdge(ctx context.Context, router devfleet.Node, home
 	f.run.Cleanup(func() error { edge.Close(); return nil })
 	for app := 0; app < f.size.apps; app += max(1, f.size.apps/50) {
 		want := (f.size.machines - app + f.size.apps - 1) / f.size.apps * f.size.regions
-		err := await(ctx, "the machines of "+appName(app), func() error {
-			got, err := f.resolve(ctx, appName(app))
-			if err == nil && len(got) != want {
-				err = fmt.Errorf("the edge has %d of %d", len(got), want)
-			}
-			return err
-		})
-		if err != nil {
+		if err := f.awaitAddresses(ctx, 20*time.Millisecond, appName(app), "", want); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,8 @@ type usage struct {
 	cpu           time.Duration
 	read, written uint64
 	memoryMB      float64 // resident, without mapped files
+	peakBytes     uint64  // resident, with mapped files
+	descriptors   int
 }
 
 // usageOf reads the usage of a process.
@@ -31,7 +33,11 @@ func usageOf(pid int) (u usage, err error) {
 	if err != nil {
 		return u, err
 	}
+	if u.descriptors, err = p.FileDescriptorsLen(); err != nil {
+		return u, err
+	}
 	status, err := p.NewStatus()
+	u.peakBytes = status.VmHWM
 	u.read, u.written, u.memoryMB = bytes.RChar, bytes.WChar, float64(status.RssAnon)/(1<<20)
 	return u, err
 }

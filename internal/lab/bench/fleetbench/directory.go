@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
@@ -44,12 +43,8 @@ type directoryFleet struct {
 
 // startDirectoryFleet returns a fleet whose router has the whole directory.
 func startDirectoryFleet(ctx context.Context, r *bench.Run, size directorySize) (f *directoryFleet, err error) {
-	spec := devfleet.Spec{Workers: 1, Globals: 1, Routers: 1}
-	for i := range size.regions {
-		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
-	}
 	f = &directoryFleet{run: r}
-	if f.processes, err = open(ctx, r, real.Config{Spec: spec, Bare: true}); err != nil {
+	if f.processes, err = open(ctx, r, real.Config{Spec: numberedRegions(size.regions, 1), Bare: true}); err != nil {
 		return nil, err
 	}
 	f.global, f.router = f.Plan().Of(devfleet.Global)[0], f.Plan().Of(devfleet.Router)[0]
@@ -174,7 +169,7 @@ func (f *directoryFleet) askQuestions(ctx context.Context) error {
 	var slowest time.Duration
 	for _, path := range []string{"status", "fleet", "apps", "apps?name=17", "apps?lost=true", "changes"} {
 		begun := time.Now()
-		if err := fetch(ctx, "http://"+f.router.HTTP+"/api/v1/"+path); err != nil {
+		if _, err := fetch(ctx, http.DefaultClient, "http://"+f.router.HTTP+"/api/v1/"+path, nil); err != nil {
 			return err
 		}
 		f.run.Say("  %s: %v", path, time.Since(begun).Round(time.Millisecond))
@@ -182,22 +177,6 @@ func (f *directoryFleet) askQuestions(ctx context.Context) error {
 	}
 	f.run.Count("slowest response of the page", 1000*slowest.Seconds(), "ms", bench.AtMost(1000))
 	_, _, err := f.usages()
-	return err
-}
-
-func fetch(ctx context.Context, url string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if _, err = io.Copy(io.Discard, resp.Body); err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", url, resp.Status)
-	}
 	return err
 }
 

@@ -87,6 +87,15 @@ func oneRegion(workers int) devfleet.Spec {
 	return devfleet.Spec{Regions: []fleet.Region{"iad"}, Workers: workers, Globals: 1, Routers: 1}
 }
 
+// numberedRegions returns a fleet with the regions r00, r01 and so on, a global node and a router.
+func numberedRegions(regions, workers int) devfleet.Spec {
+	spec := devfleet.Spec{Workers: workers, Globals: 1, Routers: 1}
+	for i := range regions {
+		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
+	}
+	return spec
+}
+
 // open prepares a fleet, and chooses its directory and program. The caller starts its nodes, and
 // r.Release stops them.
 func open(ctx context.Context, r *bench.Run, cfg real.Config) (p processes, err error) {

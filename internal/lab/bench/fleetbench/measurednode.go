@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/fakepeer"
@@ -103,7 +101,7 @@ func (m *measuredNode) measureStart(ctx context.Context, name string) error {
 	m.run.Count(name+": until it is caught up", caughtUp.Seconds(), "s", bench.AtMost(catchUpTarget))
 	m.run.Count(name+": CPU time", after.cpu.Seconds(), "s", bench.AtMost(startCPUTarget))
 	m.run.Note("%s: caught up and connected to all peers after %.1f s; after %.0f s it has %.0f MB, and had at most %.0f MB with its program",
-		name, joined.Seconds(), after.at.Sub(began).Seconds(), after.memoryMB, after.peakMB)
+		name, joined.Seconds(), after.at.Sub(began).Seconds(), after.memoryMB, float64(after.peakBytes)/(1<<20))
 	if !m.trafficOfAll {
 		m.run.Note("%s: it receives and sends %.1f MB in %d packets", name, float64(after.Bytes-before.Bytes)/1e6, after.Packets-before.Packets)
 	}
@@ -145,25 +143,12 @@ func (m *measuredNode) checkComplete(ctx context.Context) error {
 type nodeReading struct {
 	usage
 	fakepeer.Traffic
-	peakMB      float64 // resident, with mapped files
-	descriptors int
 }
 
 func (m *measuredNode) read() (r nodeReading, err error) {
 	if r.usage, err = usageOf(m.PID(m.node)); err != nil {
 		return r, err
 	}
-	if r.Traffic, err = m.traffic(); err != nil {
-		return r, err
-	}
-	process, err := procfs.NewProc(m.PID(m.node))
-	if err != nil {
-		return r, err
-	}
-	if r.descriptors, err = process.FileDescriptorsLen(); err != nil {
-		return r, err
-	}
-	status, err := process.NewStatus()
-	r.peakMB = float64(status.VmHWM) / (1 << 20)
+	r.Traffic, err = m.traffic()
 	return r, err
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -26,10 +25,7 @@ const (
 type routerClient = routerv1.RouterServiceClient
 
 func router(ctx context.Context, r *bench.Run) error {
-	spec := devfleet.Spec{Workers: 1, Globals: 1, Routers: 1}
-	for i := range manyRegions {
-		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
-	}
+	spec := numberedRegions(manyRegions, 1)
 	f, err := start(ctx, r, real.Config{Spec: spec})
 	if err != nil {
 		return err

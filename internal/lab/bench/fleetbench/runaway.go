@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
@@ -126,10 +124,6 @@ func (f *mergedFleet) recordIdleMemory() (err error) {
 
 // routerPeakMB returns the highest resident memory of the router.
 func (f *mergedFleet) routerPeakMB() (float64, error) {
-	p, err := procfs.NewProc(f.PID(f.router()))
-	if err != nil {
-		return 0, err
-	}
-	status, err := p.NewStatus()
-	return float64(status.VmHWM) / 1e6, err
+	u, err := usageOf(f.PID(f.router()))
+	return float64(u.peakBytes) / 1e6, err
 }

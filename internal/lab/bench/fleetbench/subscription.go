@@ -82,13 +82,13 @@ func subscribe(ctx context.Context, r *bench.Run, f processes, n devfleet.Node, 
 	if err := s.fill(ctx); err != nil {
 		return nil, err
 	}
-	resp, err := agent{string(n.Name), n.HTTP}.request(ctx, &http.Client{}, "subscriptions", sql)
+	events, err := real.Call(ctx, http.DefaultClient, agent{string(n.Name), n.HTTP}.url("subscriptions"), sql)
 	if err != nil {
 		return nil, err
 	}
-	r.Cleanup(resp.Body.Close)
-	s.lines = bufio.NewScanner(resp.Body)
-	return s, s.readUpTo(`{"eoq"`)
+	r.Cleanup(events.Close)
+	s.lines = bufio.NewScanner(events)
+	return s, readUpTo(s.lines, `{"eoq"`)
 }
 
 // fill publishes the machines, each with a passing check.
@@ -137,7 +137,7 @@ func (s *subscribed) measure(ctx context.Context, change func(*subscribed, conte
 			if err != nil {
 				return err
 			}
-			if err := s.readUpTo(text); err != nil {
+			if err := readUpTo(s.lines, text); err != nil {
 				return err
 			}
 			longest = max(longest, time.Since(begun))
@@ -150,11 +150,11 @@ func (s *subscribed) measure(ctx context.Context, change func(*subscribed, conte
 	return 1000 * used[0] / float64(made), longest, nil
 }
 
-func (s *subscribed) readUpTo(text string) error {
-	for s.lines.Scan() {
-		if strings.Contains(s.lines.Text(), text) {
+func readUpTo(lines *bufio.Scanner, text string) error {
+	for lines.Scan() {
+		if strings.Contains(lines.Text(), text) {
 			return nil
 		}
 	}
-	return fmt.Errorf("the subscription ended before a line with %s: %w", text, cmp.Or(s.lines.Err(), io.EOF))
+	return fmt.Errorf("the subscription ended before a line with %s: %w", text, cmp.Or(lines.Err(), io.EOF))
 }
