@@ -18,10 +18,10 @@ import (
 
 // The limits that Canaries checks.
 const (
-	maxAge    = 3 * time.Second        // of an app at a proxy; a new row's trial takes a second of that
-	maxRetry  = timers.Retry + maxAge  // at a proxy that has withheld good rows
-	maxOutage = timers.Return + maxAge // while a bad row keeps all proxies of its home down
-	maxDeaths = 2                      // of one proxy by one row
+	maxAge    = 3 * time.Second                               // of an app at a proxy; a new row's trial takes a second of that
+	maxRetry  = timers.Retry + maxAge                         // at a proxy that has withheld good rows
+	maxOutage = maxDeaths*(timers.Hang+timers.Retry) + maxAge // of a good row that was on trial beside a bad one
+	maxDeaths = 2                                             // of one proxy by one row
 )
 
 // day is a fleet's proxies, and what happens to them. All machines run in region near. Every other proxy

@@ -110,6 +110,19 @@ func (t *Trials) retry() {
 		}
 	}
 	g := t.retries.groups[0]
-	t.tryAgain(g.entries)
-	t.retries = retries{groups: t.retries.groups[1:], last: g.entries, notBefore: t.now.Add(g.gap)}
+	var present, missing []*entry
+	for _, e := range g.entries {
+		if t.isWithheld(e) && e.newest.Data == "" {
+			missing = append(missing, e)
+		} else {
+			present = append(present, e)
+		}
+	}
+	t.tryAgain(present)
+	t.retries = retries{groups: t.retries.groups[1:], last: present, notBefore: t.now.Add(g.gap)}
+	if len(missing) > 0 { // a slow source would otherwise bring the rows of all groups at once
+		g.entries = missing
+		g.due = t.now.Add(patience.Survival)
+		t.schedule(g)
+	}
 }

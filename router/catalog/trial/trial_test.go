@@ -201,6 +201,27 @@ func TestABadRowKillsAProxyTwiceAndTakesNoOtherAppWithIt(t *testing.T) {
 	}
 }
 
+func TestGoodRowsDoNotShareASecondDeathIfTheSourceIsSlow(t *testing.T) {
+	p := newProxy(t)
+	rows := map[string]string{"api": "v1", "shop": "bad", "web": "v2"}
+	for app, data := range rows {
+		p.publish(app, data)
+	}
+	clear(p.source)
+	clear(p.served)
+	p.start()
+	p.run(2*patience.Retry, crashes)
+	for app, data := range rows {
+		p.publish(app, data)
+	}
+	p.run(time.Minute, crashes)
+	p.want("in the end", "api", "v1")
+	p.want("in the end", "web", "v2")
+	if p.deaths != 1 {
+		t.Errorf("it has died %d times more, want once", p.deaths)
+	}
+}
+
 func TestADeathByChanceCostsTenSecondsAtMost(t *testing.T) {
 	p := newProxy(t)
 	p.publish("web", "v1")
