@@ -243,8 +243,13 @@ func (g *Gate) Unwatched(name fleet.App) {
 		a.put(k, nil)
 		g.askAgain(a, k)
 	}
-	if !a.hasFailed(&g.proxies) && len(a.denied) == 0 {
-		delete(g.apps, name)
+	g.forgetIfIdle(a)
+}
+
+// forgetIfIdle forgets an app that has no rows, no denials and no failed trial.
+func (g *Gate) forgetIfIdle(a *app) {
+	if len(a.rows)+len(a.denied) == 0 && !a.hasFailed(&g.proxies) {
+		delete(g.apps, a.name)
 	}
 }
 

@@ -187,9 +187,32 @@ func TestAProxyThatReturnsAndDoesNotLoadTheAppHoldsNothing(t *testing.T) {
 	b := newBorder(t, home1, abroad1)
 	b.publish("v1", false)
 	b.crash(home1)
+	b.wait(time.Hour)
 	b.connect(home1)
 	b.answer(home1, true)
+	b.answer(abroad1, false) // the ping
 	b.wantAt("after its answer", "v1", abroad1)
+}
+
+func TestAProxyThatDoesNotLoadTheAppDoesNotSpeakForALostOne(t *testing.T) {
+	b := newBorder(t, home1, home2, abroad1)
+	b.publish("bad", false)
+	b.crash(home1)
+	b.answer(home2, true)
+	b.wait(time.Hour)
+	b.answer(abroad1, false)
+	b.wantAt("while the lost proxy stays away", "bad")
+}
+
+func TestTheReturnOfALostProxyEndsTheHoldOfAnUnwatchedApp(t *testing.T) {
+	b := newBorder(t, home1)
+	b.publish("v1", false)
+	b.crash(home1)
+	b.Unwatched("web")
+	b.connect(home1)
+	if saved := b.Save(); slices.ContainsFunc(saved, func(s gate.Saved) bool { return s.Hold != nil }) {
+		t.Errorf("the router saves %+v", saved)
+	}
 }
 
 func TestARowThatTheHomeWithholdsNeverGoesToAForeignProxy(t *testing.T) {

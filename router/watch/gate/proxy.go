@@ -124,7 +124,7 @@ func (g *Gate) SetProxy(w Watcher, state Proxy) {
 		g.proxies.add(p)
 	}
 	if state.Works {
-		delete(g.proxies.away, p.Name)
+		g.regain(p.Name)
 	} else {
 		g.lose(p)
 	}
@@ -148,6 +148,20 @@ func (g *Gate) RemoveProxy(w Watcher, saidGoodbye bool) {
 	for _, a := range g.apps { // in any order
 		if a.testedAt == w {
 			a.tester = ""
+		}
+	}
+}
+
+// regain must be called when a proxy works. It now says itself whether a row has killed it.
+func (g *Gate) regain(name string) {
+	delete(g.proxies.away, name)
+	if g.proxies.lastLost == name {
+		g.proxies.lastLost = ""
+	}
+	for _, a := range g.apps { // in any order
+		if a.lostAtHome == name {
+			a.lostAtHome = ""
+			g.forgetIfIdle(a)
 		}
 	}
 }

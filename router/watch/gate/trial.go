@@ -20,10 +20,10 @@ type trial struct {
 	asked     []Watcher // sorted; they have a question about each row that may pass
 	tester    string    // name of the foreign proxy that goes first; empty for none
 	testedAt  Watcher   // its connection; zero while it has none
-	triesLeft int       // zero once a row has killed a proxy, so no further one gets it
+	triesLeft int       // zero once a proxy has withheld a row, so no further one gets it
 
 	homeTries  bool          // a proxy of the home counts
-	lostAtHome string        // name of one that vanished or broke in the trial; empty once any works
+	lostAtHome string        // name of one that vanished or broke in the trial, and has not returned
 	vacantAt   time.Duration // when none last did; the foreign proxy gets no later row
 
 	// Who does not load the app, by name. A foreign proxy speaks for all of its home, which have the same pools.
@@ -71,15 +71,12 @@ func (g *Gate) settle(a *app) {
 		a.tester = ""
 		a.triesLeft = max(a.triesLeft-1, 0)
 	}
-	if slices.ContainsFunc(atHome, func(w Watcher) bool { return g.proxies.connected[w].Works }) {
-		a.lostAtHome = ""
-	}
 	if a.lostAtHome != "" && !homeTries {
 		a.tester = ""
-		a.triesLeft = 0
 	}
 	g.noteHome(a, homeTries)
-	if !homeTries && a.tester == "" && a.triesLeft > 0 && !g.chooseTester(a) && a.triesLeft == foreignTries {
+	needsTester := !homeTries && a.lostAtHome == "" && a.tester == "" && a.triesLeft > 0
+	if needsTester && !g.chooseTester(a) && a.triesLeft == foreignTries {
 		g.passAll(a)
 		return
 	}
