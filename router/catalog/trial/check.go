@@ -93,6 +93,9 @@ func (t *Trials) Next() time.Time {
 	if at, found := t.nextRetry(); found && !c.running {
 		times = append(times, at)
 	}
+	if len(t.retries.awaited) > 0 && !c.running {
+		times = append(times, t.retries.lookAt)
+	}
 	return slices.MinFunc(times, time.Time.Compare)
 }
 
@@ -123,6 +126,7 @@ func (t *Trials) Begin(now time.Time) (apps []string, due bool) {
 	if !t.cfg.Checks || c.running {
 		return nil, false
 	}
+	t.retryArrivals()
 	names := map[string]bool{}
 	cover := func(e *entry) bool {
 		if !names[e.row.App] && len(names) == maxApps {
@@ -170,7 +174,7 @@ type Result struct {
 func (t *Trials) Finish(r Result, now time.Time) {
 	t.now = now
 	c := &t.check
-	mayBeChance := r.Failure != "" && !r.Died && c.worked && !c.dead
+	mayBeChance := r.Failure != "" && !r.Died && c.worked && !c.dead && c.lateAt.IsZero()
 	c.repeats = mayBeChance && !c.repeats
 	if c.repeats {
 		t.repeat()
@@ -216,8 +220,6 @@ func (t *Trials) repeat() {
 	c.covers = nil
 	c.nextAt = t.now
 	c.running = false
-	c.lateAt = time.Time{}
-	t.version++
 }
 
 // judge takes an entry one step further, or lets it wait for another check.

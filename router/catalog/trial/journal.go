@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 	"github.com/firebreak-dev/firebreak/router/content"
 	"github.com/firebreak-dev/firebreak/router/follow"
@@ -137,7 +138,8 @@ func (t *Trials) Load(data []byte, now time.Time) (withheld int) {
 	for _, e := range guilty {
 		t.withhold(e)
 	}
-	t.retryAfterDeath(guilty)
+	t.retries.awaited = guilty
+	t.retries.lookAt = now.Add(patience.Survival)
 	return len(guilty)
 }
 

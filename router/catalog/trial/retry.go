@@ -18,6 +18,11 @@ type retries struct {
 	groups    []group  // the earliest first
 	last      []*entry // of the group that has returned last
 	notBefore time.Time
+
+	// Sorted; withheld since the start, and in no group until a source has sent them. A slow source would
+	// otherwise bring the rows of all groups at once.
+	awaited []*entry
+	lookAt  time.Time // for those that have come
 }
 
 type group struct {
@@ -27,16 +32,37 @@ type group struct {
 	afterFail bool          // and not after a death
 }
 
+// retryArrivals schedules the awaited rows that have come.
+func (t *Trials) retryArrivals() {
+	r := &t.retries
+	if len(r.awaited) == 0 || t.now.Before(r.lookAt) {
+		return
+	}
+	var arrived, missing []*entry
+	for _, e := range r.awaited {
+		switch {
+		case !t.isWithheld(e):
+		case e.newest.Data == "":
+			missing = append(missing, e)
+		default:
+			arrived = append(arrived, e)
+		}
+	}
+	r.awaited = missing
+	r.lookAt = t.now.Add(patience.Survival)
+	t.retryAfterDeath(arrived, t.now)
+}
+
 // retryAfterDeath takes sorted entries. It chooses a random moment, so that the proxies of a region do not all
 // die again together.
-func (t *Trials) retryAfterDeath(entries []*entry) {
+func (t *Trials) retryAfterDeath(entries []*entry, earliest time.Time) {
 	groups := split(slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return e.deaths >= maxDeaths }))
 	if len(groups) == 0 {
 		return
 	}
 	const window = patience.Retry - patience.Survival
 	gap := min(maxGap, window/time.Duration(len(groups)))
-	due := t.now.Add(patience.Survival + t.cfg.Random(window-time.Duration(len(groups)-1)*gap))
+	due := earliest.Add(t.cfg.Random(window - time.Duration(len(groups)-1)*gap))
 	for _, some := range groups {
 		t.schedule(group{entries: some, due: due, gap: gap})
 	}
@@ -110,19 +136,8 @@ func (t *Trials) retry() {
 		}
 	}
 	g := t.retries.groups[0]
-	var present, missing []*entry
-	for _, e := range g.entries {
-		if t.isWithheld(e) && e.newest.Data == "" {
-			missing = append(missing, e)
-		} else {
-			present = append(present, e)
-		}
-	}
-	t.tryAgain(present)
-	t.retries = retries{groups: t.retries.groups[1:], last: present, notBefore: t.now.Add(g.gap)}
-	if len(missing) > 0 { // a slow source would otherwise bring the rows of all groups at once
-		g.entries = missing
-		g.due = t.now.Add(patience.Survival)
-		t.schedule(g)
-	}
+	t.tryAgain(g.entries)
+	t.retries.groups = t.retries.groups[1:]
+	t.retries.last = g.entries
+	t.retries.notBefore = t.now.Add(g.gap)
 }

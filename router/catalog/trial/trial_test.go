@@ -222,6 +222,29 @@ func TestGoodRowsDoNotShareASecondDeathIfTheSourceIsSlow(t *testing.T) {
 	}
 }
 
+func TestRowsThatNeverComeAgainGiveABadRowNoFurtherLife(t *testing.T) {
+	p := newProxy(t)
+	for i := range 30 {
+		p.publish(fmt.Sprint("job", i), "v1")
+	}
+	clear(p.source)
+	clear(p.served)
+	p.publish("api", "bad")
+	p.start()
+	for loadedFor := time.Duration(0); p.now.Before(time.Unix(1e9+600, 0)); p.run(100*time.Millisecond, passes) {
+		if p.has("bad") {
+			loadedFor += 100 * time.Millisecond
+		}
+		if loadedFor == 800*time.Millisecond {
+			loadedFor = 0
+			crashes(p)
+		}
+	}
+	if p.deaths != 1 {
+		t.Errorf("it has died %d times more, want once", p.deaths)
+	}
+}
+
 func TestADeathByChanceCostsTenSecondsAtMost(t *testing.T) {
 	p := newProxy(t)
 	p.publish("web", "v1")

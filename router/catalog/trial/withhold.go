@@ -29,7 +29,7 @@ func (t *Trials) die() bool {
 		e.deaths++
 		t.withhold(e)
 	}
-	t.retryAfterDeath(suspects)
+	t.retryAfterDeath(suspects, t.now.Add(patience.Survival))
 	return len(suspects) > 0
 }
 
