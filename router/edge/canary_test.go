@@ -7,7 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -23,6 +26,7 @@ func TestAnEdgeWithoutATemplateChecksOnlyWhileItHasAnXDSClient(t *testing.T) {
 	r := routertest.Start(t)
 	cfg := config(t, r)
 	cfg.XDS = "127.0.0.1:0"
+	cfg.Registry = prometheus.NewRegistry()
 	e, _ := run(t, cfg)
 	wantUnchecked := func(want bool) {
 		t.Helper()
@@ -36,7 +40,20 @@ func TestAnEdgeWithoutATemplateChecksOnlyWhileItHasAnXDSClient(t *testing.T) {
 	defer conn.Close()
 	ctx, disconnect := context.WithCancel(t.Context())
 	defer disconnect()
-	if _, err := endpointservice.NewEndpointDiscoveryServiceClient(conn).StreamEndpoints(ctx); err != nil {
+	stream, err := endpointservice.NewEndpointDiscoveryServiceClient(conn).StreamEndpoints(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	routertest.Eventually(t, nil, func() error {
+		const name = "firebreak_edge_xds_streams"
+		want := "# HELP " + name + " Open xDS streams.\n# TYPE " + name + " gauge\n" + name + " 1\n"
+		return testutil.GatherAndCompare(cfg.Registry, strings.NewReader(want), name)
+	})
+	r.Ask()()
+	if r.State().GetChecks() {
+		t.Error("a client that has asked for nothing yet would report every row as untested")
+	}
+	if err := stream.Send(&discoveryv3.DiscoveryRequest{ResourceNames: []string{"web"}}); err != nil {
 		t.Fatal(err)
 	}
 	wantUnchecked(false)

@@ -52,6 +52,7 @@ type client struct {
 	// Owned by run.
 	name          string // the id of its node
 	grpc          bool   // it is a gRPC library, not a proxy
+	checks        bool   // it counts among Config.Checkers
 	subscriptions map[string]*subscription
 	routes        *rollout         // nil unless it gets routes
 	waitsFor      error            // why it has no list of clusters; nil if it has one or wants none
@@ -78,6 +79,10 @@ func (c *client) run(ctx context.Context) error {
 		}
 		c.updateAlarms()
 		c.markDone(cursor)
+		if !c.checks && len(c.subscriptions) > 0 { // any sooner, a check would find that it loads no app
+			c.checks = true
+			c.server.cfg.Checkers.Add(1)
+		}
 		filesChanged, retry := c.routes.wakeups()
 		select {
 		case req := <-requests:

@@ -168,12 +168,13 @@ func (s *Server) serve(stream stream, standardType string) error {
 	if full {
 		return status.Errorf(codes.ResourceExhausted, "more than %d xDS streams: use ADS, which needs only one stream per proxy", maxStreams)
 	}
-	s.cfg.Checkers.Add(1)
 	s.metrics.streams.Inc()
 	defer c.done.Set(progress.All, nil) // after Checkers.Add, so that a client that crashes approves nothing
 	defer func() {
 		s.metrics.streams.Dec()
-		s.cfg.Checkers.Add(-1)
+		if c.checks {
+			s.cfg.Checkers.Add(-1)
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.clients, c)
