@@ -10,7 +10,7 @@ import (
 
 func TestNoCommandOfAnAlarmSkipsAGuard(t *testing.T) {
 	harmless := []string{"--help", "--generation", "--join", "--region", "--role", "--dir", "--ttl", "--service", "--node", "--socket", "-f", "--missing", "--copy-of", "--home"}
-	harmless = append(harmless, "--global", "--undo={generation}", "--undo={listed}", "--no-revoke", "--proxy", "--home-only={value}")
+	harmless = append(harmless, "--global", "--undo={generation}", "--undo={listed}", "--no-revoke", "--proxy", "--home-only={value}", "--machine")
 	for _, r := range alarm.Table() {
 		for _, s := range r.Steps {
 			for _, word := range s.Command {
