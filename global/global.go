@@ -275,10 +275,7 @@ func (n *Node) now() instant.Instant {
 // Addresses returns the addresses of the node's listeners.
 func (n *Node) Addresses() Addresses {
 	w := n.list.store.Incarnation()
-	a := Addresses{Gossip: n.mesh.Addr(), GRPC: n.grpcListener.Addr().String(), DB: n.cfg.Data, Boot: w.Boot, Bits: w.Bits}
-	if n.cfg.GRPCAdvertise != "" {
-		a.GRPC = n.cfg.GRPCAdvertise
-	}
+	a := Addresses{Gossip: n.mesh.Addr(), GRPC: cmp.Or(n.cfg.GRPCAdvertise, n.grpcListener.Addr().String()), DB: n.cfg.Data, Boot: w.Boot, Bits: w.Bits}
 	if n.admin != nil {
 		a.Admin = n.admin.Addr()
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
@@ -93,10 +95,8 @@ func (g *servingGate) run(ctx context.Context) error {
 	for {
 		alone = alone && len(g.alivePeers()) == 0
 		g.setState(servingState{serving: true, alone: alone})
-		select {
-		case <-ctx.Done():
+		if backoff.Wait(ctx, beat.Until(time.Second)) != nil {
 			return nil
-		case <-beat.Next(time.Second):
 		}
 		if g.checkWritable() != nil && g.hasReadyPeer(ctx) && !g.waitCaughtUp(ctx, begin) {
 			return nil
@@ -112,12 +112,8 @@ func (g *servingGate) isReady() bool { return g.check() == nil && g.checkWritabl
 func (g *servingGate) hasReadyPeer(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	for _, r := range g.shards.list.runner.Survey(ctx, g.alivePeers()) {
-		if r.Err == nil && r.Ready {
-			return true
-		}
-	}
-	return false
+	reports := g.shards.list.runner.Survey(ctx, g.alivePeers())
+	return slices.ContainsFunc(reports, func(r runner.Report) bool { return r.Err == nil && r.Ready })
 }
 
 func (g *servingGate) checkWritable() error {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
@@ -13,12 +14,7 @@ import (
 // All other renewals go over a connection, which needs valid certificates at both ends. So after the
 // global nodes were off for longer than their certificates last, this is how the first comes back.
 func (s *Issuer) keepOwnValid(ctx context.Context) {
-	for failed := false; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-beat.Next(time.Second):
-		}
+	for failed := false; backoff.Wait(ctx, beat.Until(time.Second)) == nil; {
 		err := s.replaceInvalidOwn(ctx)
 		if err != nil && !failed && ctx.Err() == nil {
 			s.cfg.Logger.Error("this node's certificate is expired or not yet valid, and could not be replaced", "err", err)
@@ -44,11 +40,7 @@ func (s *Issuer) replaceInvalidOwn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	public, err := identity.ParsePublicKey(key.Public)
-	if err != nil {
-		return err
-	}
-	order := identity.Order{ID: self.ID(), Host: m.Host, Key: public, Hosts: identity.HostsOf(own[0]), TTL: a.ttl}
+	order := identity.Order{ID: self.ID(), Host: m.Host, Key: key.PublicKey(), Hosts: identity.HostsOf(own[0]), TTL: a.ttl}
 	chain, err := a.key.Issue(order, now)
 	if err != nil {
 		return err

@@ -146,15 +146,9 @@ func (a *Agent) query(ctx context.Context, s statement) (rows [][]record.Value, 
 }
 
 func (a *Agent) exec(ctx context.Context, statements []statement) (affected []int64, err error) {
-	request := []byte{'['}
-	for i, s := range statements {
-		if i > 0 {
-			request = append(request, ',')
-		}
-		request = appendStatement(request, s)
-	}
+	request := jsonvalue.AppendList(nil, statements, appendStatement)
 	err = a.limiter.do(ctx, func(ctx context.Context) error {
-		body, err := a.post(ctx, "transactions", append(request, ']'))
+		body, err := a.post(ctx, "transactions", request)
 		if err != nil {
 			return err
 		}

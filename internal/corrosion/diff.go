@@ -42,7 +42,7 @@ func (p pair) diff(ctx context.Context, between func() error) (d diff, err error
 	}
 	seed, buffer := maphash.MakeSeed(), []byte(nil)
 	hash := func(row []record.Value) uint64 {
-		buffer = appendValues(buffer[:0], row)
+		buffer = record.AppendValues(buffer[:0], row)
 		return maphash.Bytes(seed, buffer)
 	}
 	target := map[key]uint64{}

@@ -13,14 +13,7 @@ import (
 // key is the encoded primary key of a row.
 type key string
 
-func keyOf(values []record.Value) key { return key(appendValues(nil, values)) }
-
-func appendValues(b []byte, values []record.Value) []byte {
-	for _, v := range values {
-		b = record.AppendValue(b, v)
-	}
-	return b
-}
+func keyOf(values []record.Value) key { return key(record.AppendValues(nil, values)) }
 
 func (k key) values() (out []record.Value) {
 	for rest := string(k); rest != ""; {

@@ -101,7 +101,7 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 				s.setFailure(l.Failure)
 			} else if l.Failure != "" {
 				s.setFailure(fmt.Sprintf("checkpoints have been failing for %v: %s", late, l.Failure))
-			} else if late > s.cfg.Late {
+			} else if late > lateAfter {
 				s.setFailure(fmt.Sprintf("the checkpoints are %v behind: check why the storage %s is slow", late, s.cfg.To.Short()))
 			} else if l.Kept != "" {
 				s.setFailure("old checkpoints cannot be removed and are using up space: " + l.Kept)

@@ -28,6 +28,9 @@ type Store interface {
 	RestartLog(ctx context.Context) error
 }
 
+// lateAfter is the age of the newest checkpoint that raises an alarm.
+const lateAfter = 10 * time.Minute
+
 // Config configures a Supervisor.
 type Config struct {
 	To       address.Address // address of the storage
@@ -41,7 +44,6 @@ type Config struct {
 	MaxLog   int64           // size of the WAL at which the child is killed, in bytes; four times as much before the first checkpoint; zero means 256 MiB
 	Silence  time.Duration   // how long the child may send no status before it is killed; zero means 10s
 	Patience time.Duration   // how long the storage may fail before an alarm; zero means 10s
-	Late     time.Duration   // age of the newest checkpoint that raises an alarm; zero means 10m
 	Logger   *slog.Logger    // nil discards
 
 	// Allow blocks until a new chain may follow the node's earlier ones. An error is reported as a
@@ -66,10 +68,7 @@ func (c Config) withDefaults() Config {
 	c.Patience = cmp.Or(c.Patience, 10*time.Second)
 	c.DrillEvery = cmp.Or(c.DrillEvery, timescale.Of(24*time.Hour))
 	c.Unread = cmp.Or(c.Unread, 24*time.Hour)
-	c.Late = cmp.Or(c.Late, 10*time.Minute)
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 

@@ -3,6 +3,8 @@ package record
 import (
 	"crypto/sha256"
 	"encoding/binary"
+
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
 // KeyColumn is the part of a key column that a table's id depends on.
@@ -15,11 +17,11 @@ type KeyColumn struct {
 // bytes. Strings are preceded by their length as an unsigned varint. The caller passes names
 // in lower case and types in upper case.
 func NewTableID(name string, kind Kind, key []KeyColumn, number uint64) TableID {
-	b := appendString(nil, name)
-	b = appendString(b, kind.String())
+	b := varint.AppendString(nil, name)
+	b = varint.AppendString(b, kind.String())
 	b = binary.AppendUvarint(b, uint64(len(key)))
 	for _, k := range key {
-		b = appendString(appendString(b, k.Name), k.Type)
+		b = varint.AppendString(varint.AppendString(b, k.Name), k.Type)
 	}
 	return TableID(first64(binary.BigEndian.AppendUint64(b, number)))
 }
@@ -29,7 +31,7 @@ func NewTableID(name string, kind Kind, key []KeyColumn, number uint64) TableID 
 // that is 1 if the default is an expression, and number. Of an expression, def is the text.
 func NewColumnID(table TableID, name, typ string, def Value, expr bool, number uint64) ColumnID {
 	b := binary.BigEndian.AppendUint64(nil, uint64(table))
-	b = appendString(appendString(b, name), typ)
+	b = varint.AppendString(varint.AppendString(b, name), typ)
 	b = AppendValue(b, def)
 	if expr {
 		b = append(b, 1)
@@ -37,10 +39,6 @@ func NewColumnID(table TableID, name, typ string, def Value, expr bool, number u
 		b = append(b, 0)
 	}
 	return ColumnID(first64(binary.BigEndian.AppendUint64(b, number)))
-}
-
-func appendString(b []byte, s string) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
 func first64(b []byte) uint64 {

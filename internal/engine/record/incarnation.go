@@ -25,9 +25,6 @@ type Incarnation struct {
 // that start's.
 const MaxBoot = 1 << 36
 
-// IsZero reports whether w is unset.
-func (w Incarnation) IsZero() bool { return w == Incarnation{} }
-
 // Compare orders incarnations by node, then boot, then bits.
 func (w Incarnation) Compare(o Incarnation) int {
 	return cmp.Or(cmp.Compare(w.Node, o.Node), cmp.Compare(w.Boot, o.Boot), cmp.Compare(w.Bits, o.Bits))

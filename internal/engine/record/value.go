@@ -119,6 +119,14 @@ func AppendValue(b []byte, v Value) []byte {
 	return b
 }
 
+// AppendValues appends each value as [AppendValue] does.
+func AppendValues(b []byte, values []Value) []byte {
+	for _, v := range values {
+		b = AppendValue(b, v)
+	}
+	return b
+}
+
 // ReadValue reads one canonical value and returns what follows it.
 func ReadValue(b []byte) (Value, []byte, error) {
 	return readValue(b)

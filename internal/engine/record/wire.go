@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
 // AppendIncarnation appends node (length and bytes), boot and bits (8 bytes each).
 func AppendIncarnation(b []byte, w Incarnation) []byte {
-	b = appendString(b, string(w.Node))
+	b = varint.AppendString(b, string(w.Node))
 	b = binary.BigEndian.AppendUint64(b, w.Boot)
 	return binary.BigEndian.AppendUint64(b, w.Bits)
 }
@@ -62,8 +64,8 @@ func AppendRecords(b []byte, records []Record) []byte {
 			cells = append(r.Stub.Hash[:], r.Stub.Reason...)
 		}
 		b = append(b, kind)
-		b = appendString(b, string(r.Key))
-		b = appendString(b, r.Order)
+		b = varint.AppendString(b, string(r.Key))
+		b = varint.AppendString(b, r.Order)
 		b = append(binary.AppendUvarint(b, uint64(len(cells))), cells...)
 	}
 	return b

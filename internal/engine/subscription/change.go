@@ -60,7 +60,7 @@ func sizeOf(cells []record.Value) int {
 // identityOf returns a string that identifies a list of values: their canonical encoding,
 // or a hash of it if that is long.
 func identityOf(values []record.Value) string {
-	b := appendValues([]byte{'v'}, values)
+	b := record.AppendValues([]byte{'v'}, values)
 	if len(b) > maxIdentity {
 		sum := sha256.Sum256(b)
 		b = append(b[:0], 'h')
@@ -73,14 +73,9 @@ const maxIdentity = 1 << 10
 
 var errDamaged = errors.New("a saved record of a watched query is damaged")
 
-func appendValues(b []byte, values []record.Value) []byte {
-	for _, v := range values {
-		b = record.AppendValue(b, v)
-	}
-	return b
+func appendRow(b []byte, r Row) []byte {
+	return record.AppendValues(binary.AppendUvarint(b, r.ID), r.Cells)
 }
-
-func appendRow(b []byte, r Row) []byte { return appendValues(binary.AppendUvarint(b, r.ID), r.Cells) }
 
 func readRow(b []byte) (Row, error) {
 	id, n := binary.Uvarint(b)

@@ -43,7 +43,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
 // Errors that callers distinguish.
@@ -66,6 +65,8 @@ const (
 	maxRead       = 1000                  // changes that one call of Next returns
 	maxRecent     = 1024                  // changes kept in memory
 	maxRecentSize = 256 << 10             // bytes of these changes
+	linger        = 30 * time.Second      // how long a watch without readers is followed before it rests
+	retain        = time.Hour             // how long a watch without readers is kept
 )
 
 // maxKeys returns how many changed keys are checked one by one, for a result with so many rows. With
@@ -78,8 +79,6 @@ type Config struct {
 	Views    []schema.View         // the views of DB whose rows can be checked one by one; may be nil
 	Path     string                // path of the journal; required
 	Keep     int                   // changes that are kept per watch; zero means 10,000
-	Retain   time.Duration         // how long a watch without readers is kept; zero means one hour
-	Linger   time.Duration         // how long a watch without readers is followed before it rests; zero means 30 s
 	MaxRows  int                   // rows of one watch; zero means 100,000
 	MaxBytes int                   // memory for the rows of all watches; origins get half as much again, and slow readers of old results a quarter; zero means 512 MiB
 	Watches  int                   // number of watches, including resting ones; zero means 20,000
@@ -94,17 +93,13 @@ func (c Config) withDefaults() Config {
 	c.MaxRows = cmp.Or(c.MaxRows, 100_000)
 	c.MaxBytes = cmp.Or(c.MaxBytes, 512<<20)
 	c.Watches = cmp.Or(c.Watches, 20_000)
-	c.Retain = cmp.Or(c.Retain, timescale.Of(time.Hour))
-	c.Linger = cmp.Or(c.Linger, 30*time.Second)
 	if c.Now == nil {
 		c.Now = time.Now
 	}
 	if c.Progress == nil {
 		c.Progress = func() {}
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 

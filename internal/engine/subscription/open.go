@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
 // watchKey returns a key that is equal for the same query with the same parameters.
@@ -121,7 +122,7 @@ func (e *Engine) addWatch(sql string, args []record.Value, p *plan) (*Watch, err
 	if err := e.makeRoom(); err != nil {
 		return nil, err
 	}
-	if err := e.currentJournal().define(w.id, definition{SQL: sql, Args: appendValues(nil, args)}); err != nil {
+	if err := e.currentJournal().define(w.id, definition{SQL: sql, Args: record.AppendValues(nil, args)}); err != nil {
 		return nil, fmt.Errorf("watch journal: %w", err)
 	}
 	e.mu.Lock()
@@ -196,7 +197,7 @@ func (e *Engine) sweep() {
 		case w.err != nil && !errors.Is(w.err, ErrStopping):
 			old = append(old, w)
 		case w.readers > 0:
-		case w.resting && idle > e.cfg.Retain:
+		case w.resting && idle > timescale.Of(retain):
 			old = append(old, w)
 		case w.abandoned(now) && !w.running: // for the others, see restIfAbandoned
 			e.stopFollowing(w)
@@ -215,10 +216,10 @@ func (e *Engine) sweep() {
 	}
 }
 
-// abandoned reports whether w is still followed although it has had no reader for Config.Linger.
+// abandoned reports whether w is still followed although it has had no reader for the time linger.
 // Called with w.mu held.
 func (w *Watch) abandoned(now time.Time) bool {
-	return w.err == nil && !w.resting && w.readers == 0 && now.Sub(w.used) > w.e.cfg.Linger
+	return w.err == nil && !w.resting && w.readers == 0 && now.Sub(w.used) > linger
 }
 
 // restIfAbandoned lets an abandoned watch rest that the caller has taken from a queue, and reports whether

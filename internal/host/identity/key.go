@@ -37,6 +37,9 @@ func NewKey() (*Key, error) {
 // Matches reports whether a certificate is for this key.
 func (k *Key) Matches(c *x509.Certificate) bool { return belongsTo(k.private, c) }
 
+// PublicKey returns the key that Public encodes.
+func (k *Key) PublicKey() *ecdsa.PublicKey { return &k.private.PublicKey }
+
 // ParsePublicKey reads a public key as NewKey makes them.
 func ParsePublicKey(pkix []byte) (*ecdsa.PublicKey, error) {
 	key, err := x509.ParsePKIXPublicKey(pkix)

@@ -1,6 +1,9 @@
 package identity
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 // Values of the label reason for refused handshakes.
 const (
@@ -21,26 +24,23 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
-	m := &metrics{
-		notAfter: prometheus.NewGauge(prometheus.GaugeOpts{
+	f := promauto.With(reg)
+	return &metrics{
+		notAfter: f.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_certificate_not_after_seconds",
 			Help: "When this process's certificate expires (the earliest expiry in its chain), in Unix seconds. Peers refuse the process after that, so alert two weeks before.",
 		}),
-		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{
+		reloads: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_certificate_reloads_total",
 			Help: "Reloads of changed certificate files, by result: ok, or failed (the last good files stay in use).",
 		}, []string{"result"}),
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+		refused: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_handshakes_refused_total",
 			Help: "TLS handshakes refused by this process, by reason.",
 		}, []string{"reason"}),
-		unlogged: prometheus.NewCounter(prometheus.CounterOpts{
+		unlogged: f.NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_handshakes_refused_unlogged_total",
 			Help: "Refused handshakes that were not logged because there were too many.",
 		}),
 	}
-	if reg != nil {
-		reg.MustRegister(m.notAfter, m.reloads, m.refused, m.unlogged)
-	}
-	return m
 }

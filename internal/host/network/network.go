@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 )
 
 // Network opens sockets. Addresses are host:port; a listener with port 0 gets a
@@ -47,4 +48,15 @@ func (Host) Listen(addr string) (net.Listener, error) { return net.Listen("tcp",
 // Dial connects to a TCP port.
 func (Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+}
+
+// OwnIPs returns the addresses of this host's interfaces, or none if they cannot be read.
+func OwnIPs() (ips []netip.Addr) {
+	all, _ := net.InterfaceAddrs()
+	for _, a := range all {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+			ips = append(ips, prefix.Addr().Unmap())
+		}
+	}
+	return ips
 }

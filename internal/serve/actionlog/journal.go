@@ -5,6 +5,7 @@
 package actionlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -51,9 +52,7 @@ type Journal struct {
 
 // Open reads the journal. It does not fail: an unreadable file counts as empty.
 func Open(cfg Config) *Journal {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	path := filepath.Join(cfg.Dir, File)
 	actions, err := read(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

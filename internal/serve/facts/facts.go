@@ -7,6 +7,7 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -51,9 +52,7 @@ type Monitor struct {
 
 // New reads how the process ended last time. It writes nothing.
 func New(cfg Config) (*Monitor, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	m := &Monitor{cfg: cfg, started: time.Now()}
 	if cfg.Data != "" {
 		m.disk, m.crashes = newDisk(cfg), readCrashes(cfg.Data, m.started)

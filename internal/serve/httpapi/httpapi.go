@@ -67,15 +67,9 @@ type Route struct {
 
 // New returns an API without routes.
 func New(cfg Config) *API {
-	if cfg.MaxBody == 0 {
-		cfg.MaxBody = maxBody
-	}
-	if cfg.Stall == 0 {
-		cfg.Stall = stall
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.MaxBody = cmp.Or(cfg.MaxBody, maxBody)
+	cfg.Stall = cmp.Or(cfg.Stall, stall)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &API{cfg: cfg}
 }
 

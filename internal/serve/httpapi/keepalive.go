@@ -1,8 +1,11 @@
 package httpapi
 
 import (
+	"context"
 	"sync"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // keepAliveInterval is the interval between keepalives of a stream. Many proxies cut
@@ -19,26 +22,19 @@ func (s *Stream) KeepAlive() (stop func()) {
 	if s.events {
 		sign = []byte(":\n\n")
 	}
-	stopping, stopped := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(stopped)
-		tick := time.NewTicker(keepAliveInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-stopping:
-				return
-			case <-tick.C:
-				s.mu.Lock()
-				if s.begun {
-					s.write(sign)
-				}
-				s.mu.Unlock()
+	ctx, cancel := context.WithCancel(context.Background())
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		for backoff.Wait(ctx, keepAliveInterval) == nil {
+			s.mu.Lock()
+			if s.begun {
+				s.write(sign)
 			}
+			s.mu.Unlock()
 		}
-	}()
-	return sync.OnceFunc(func() {
-		close(stopping)
-		<-stopped
 	})
+	return func() {
+		cancel()
+		sending.Wait()
+	}
 }

@@ -63,9 +63,7 @@ type Server struct {
 
 // New opens the listener. Call Run to serve it, or Close if it never runs.
 func New(cfg Config) (*Server, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.TLS == nil && !cfg.Public {
 		if err := CheckLoopback(cfg.Listen); err != nil {
 			return nil, fmt.Errorf("%s listener: %w", cfg.Name, err)

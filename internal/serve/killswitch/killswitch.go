@@ -7,6 +7,7 @@ package killswitch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
@@ -70,9 +72,7 @@ func Open(path string, log *slog.Logger, obeys ...string) (*Control, error) {
 	if len(obeys) == 0 {
 		obeys = NodeSwitches
 	}
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	c := &Control{path: path, supported: obeys, log: log}
 	c.state.Store(&State{Source: path})
 	if path == "" {
@@ -97,14 +97,10 @@ func (c *Control) Run(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-beat.Next(period):
-			c.reload()
-		}
+	for backoff.Wait(ctx, beat.Until(period)) == nil {
+		c.reload()
 	}
+	return nil
 }
 
 // reload reads the file once and applies its change. If that fails, it keeps

@@ -6,6 +6,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,9 +71,7 @@ type Server struct {
 // cfg has neither Identity nor Local, because such a server would not
 // authenticate anyone.
 func NewServer(cfg ServerConfig) *Server {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	var served *web
 	listener, creds := "socket", credentials.TransportCredentials(hostOnly{})
 	if !cfg.Local {

@@ -13,6 +13,7 @@
 package watchdog
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
@@ -66,9 +67,7 @@ type Loop struct {
 
 // New returns a Watchdog without loops.
 func New(cfg Config) *Watchdog {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Exit == nil {
 		cfg.Exit = os.Exit
 	}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 const (
@@ -19,21 +22,16 @@ const (
 // several GB; if systemd ended the process, the conversion would start again
 // each time.
 func withLongStart(log *slog.Logger, start func()) {
-	over, told := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(told)
-		tick := time.NewTicker(startEvery)
-		defer tick.Stop()
-		for {
+	var notifying sync.WaitGroup
+	defer notifying.Wait()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	notifying.Go(func() {
+		notify(log, startExtra)
+		for backoff.Wait(ctx, startEvery) == nil {
 			notify(log, startExtra)
-			select {
-			case <-over:
-				return
-			case <-tick.C:
-			}
 		}
-	}()
-	defer func() { close(over); <-told }()
+	})
 	start()
 }
 
@@ -57,14 +55,8 @@ func heartbeat(ctx context.Context, log *slog.Logger) error {
 		<-ctx.Done()
 		return nil
 	}
-	tick := time.NewTicker(every / 2)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			notify(log, daemon.SdNotifyWatchdog)
-		}
+	for backoff.Wait(ctx, every/2) == nil {
+		notify(log, daemon.SdNotifyWatchdog)
 	}
+	return nil
 }

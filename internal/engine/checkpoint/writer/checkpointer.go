@@ -285,15 +285,8 @@ const withoutLock = "passive"
 // reportStatus writes the status to out once a second, also during a checkpoint of
 // the whole database, which can take minutes.
 func (c *checkpointer) reportStatus(ctx context.Context, out io.Writer) {
-	tick := time.NewTicker(statusEvery)
-	defer tick.Stop()
 	enc := json.NewEncoder(out)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for backoff.Wait(ctx, statusEvery) == nil {
 		c.mu.Lock()
 		l := c.status
 		c.mu.Unlock()

@@ -54,9 +54,7 @@ func listen(cfg Config, t tuning) (*Mesh, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("mesh config: %w", err)
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	socket := cfg.Conn
 	if socket == nil {
 		addr, err := net.ResolveUDPAddr("udp", cfg.Bind)

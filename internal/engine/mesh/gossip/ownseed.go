@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
 // SeedsAreSelf reports whether there are seeds, and all of them lead to the node that listens on
@@ -36,9 +38,5 @@ func SeedsAreSelf(ctx context.Context, seeds []string, bind, advertise string) b
 }
 
 func isOfThisHost(ip netip.Addr) bool {
-	addrs, _ := net.InterfaceAddrs()
-	return ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(addrs, func(a net.Addr) bool {
-		prefix, err := netip.ParsePrefix(a.String())
-		return err == nil && prefix.Addr() == ip.WithZone("")
-	})
+	return ip.IsLoopback() || ip.IsUnspecified() || slices.Contains(network.OwnIPs(), ip.WithZone(""))
 }

@@ -101,9 +101,7 @@ func (c Config) withDefaults() Config {
 	if c.OnTaken == nil {
 		c.OnTaken = func() {}
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Age = cmp.Or(c.Age, timescale.Of(TombstoneAge))
 	c.Logger = c.Logger.With("lane", cmp.Or(c.Shard, "-"))
 	return c
@@ -339,14 +337,7 @@ const maxEnded = 1000
 
 // forget drops old tombstones, and the entries of nodes that ended long ago, once a minute.
 func (r *Runner) forget(ctx context.Context) {
-	tick := time.NewTicker(time.Minute)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for backoff.Wait(ctx, time.Minute) == nil {
 		err := r.forgetTombstones(ctx)
 		r.mu.Lock()
 		met, all := r.core.Met()

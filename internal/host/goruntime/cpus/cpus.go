@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
@@ -45,12 +46,7 @@ func Fit(ctx context.Context) {
 func fit(ctx context.Context, used func() time.Duration, set func(one bool)) {
 	defer set(false)
 	one, since, before := false, time.Now(), used()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-beat.Next(period):
-		}
+	for backoff.Wait(ctx, beat.Until(period)) == nil {
 		elapsed, now := time.Since(since), used()
 		if elapsed < period/2 {
 			continue // too short to tell

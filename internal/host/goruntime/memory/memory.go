@@ -16,6 +16,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
@@ -50,12 +51,7 @@ type heap struct {
 // since then gets another.
 func run(ctx context.Context, read func() heap, release, trim func()) {
 	var released, before heap // after the last release, and a period ago
-	for periods := 1; ; periods++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-beat.Next(period):
-		}
+	for periods := 1; backoff.Wait(ctx, beat.Until(period)) == nil; periods++ {
 		now := read()
 		worth := max(now.live/2, leastGarbage)
 		quiet := now.allocated-before.allocated < worth/4

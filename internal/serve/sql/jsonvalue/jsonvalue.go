@@ -129,7 +129,7 @@ func CheckUnicode(raw []byte) error {
 func AppendRow(b []byte, vs []record.Value) []byte { return AppendList(b, vs, Append) }
 
 // AppendList appends values as a JSON list, each in the form of appendValue.
-func AppendList(b []byte, vs []record.Value, appendValue func([]byte, record.Value) []byte) []byte {
+func AppendList[T any](b []byte, vs []T, appendValue func([]byte, T) []byte) []byte {
 	b = append(b, '[')
 	for i, v := range vs {
 		if i > 0 {

@@ -115,6 +115,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -238,10 +239,7 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		case err != nil:
 			s.cfg.Logger.Warn("PostgreSQL port cannot accept a connection", "err", err)
-			select {
-			case <-time.After(acceptPause):
-			case <-ctx.Done():
-			}
+			_ = backoff.Wait(ctx, acceptPause) // the next Accept fails if ctx has ended
 			continue
 		}
 		select {
