@@ -27,7 +27,7 @@ func (c *Client) ResolveNode(ctx context.Context) (*Client, error) {
 		return c, nil
 	}
 	var fleet overview.Fleet
-	err := routers.AskRouter(ctx, func(ctx context.Context, conn *Conn) error { return conn.Get(ctx, "fleet", &fleet) })
+	err := routers.AskRouter(ctx, View("fleet", &fleet))
 	if err != nil {
 		return nil, fmt.Errorf("cannot look up node %q, so give --node HOST:PORT: %w", c.cfg.Node, err)
 	}

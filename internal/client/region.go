@@ -76,7 +76,7 @@ func (c *Client) Globals(ctx context.Context) (globals []Endpoint, err error) {
 		return c.Nodes(Global)
 	}
 	var fleet overview.Fleet
-	err = c.AskRouter(ctx, func(ctx context.Context, conn *Conn) error { return conn.Get(ctx, "fleet", &fleet) })
+	err = c.AskRouter(ctx, View("fleet", &fleet))
 	var silent []Endpoint
 	for _, n := range fleet.Nodes {
 		switch at := (Endpoint{Role: Global, Name: n.Name, Address: n.GRPC}); {

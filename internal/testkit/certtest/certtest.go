@@ -33,17 +33,13 @@ func (a *Authority) Files(id identity.ID, hosts ...string) identity.Files {
 	a.t.Helper()
 	id.Fleet = cmp.Or(id.Fleet, a.Fleet())
 	cert, key, err := a.Issue(id, hosts, time.Hour)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	a.check(err)
 	dir := a.t.TempDir()
 	files := identity.Files{
 		Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem"), CA: filepath.Join(dir, "ca.pem"),
 	}
 	for path, data := range map[string][]byte{files.Cert: cert, files.Key: key, files.CA: a.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			a.t.Fatal(err)
-		}
+		a.check(os.WriteFile(path, data, 0o600))
 	}
 	return files
 }
@@ -52,9 +48,7 @@ func (a *Authority) Files(id identity.ID, hosts ...string) identity.Files {
 func (a *Authority) Source(id identity.ID, hosts ...string) *identity.Source {
 	a.t.Helper()
 	source, err := identity.Load(a.Files(id, hosts...))
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	a.check(err)
 	return source
 }
 
@@ -63,19 +57,20 @@ func (a *Authority) EdgeFiles(name string, home identity.Home) identity.Files {
 	a.t.Helper()
 	id := identity.ID{Fleet: a.Fleet(), Role: identity.Client, Name: name}
 	files := a.Files(id)
-	issuer, errIssuer := a.NewIssuer(time.Now())
-	key, errKey := identity.NewKey()
-	if err := cmp.Or(errIssuer, errKey); err != nil {
-		a.t.Fatal(err)
-	}
-	public, _ := identity.ParsePublicKey(key.Public) // NewKey has encoded it
-	order := identity.Order{ID: id, Host: identity.KeyFingerprint(key.Public), Key: public, Home: home, TTL: time.Hour}
+	issuer, err := a.NewIssuer(time.Now())
+	a.check(err)
+	key, err := identity.NewKey()
+	a.check(err)
+	order := identity.Order{ID: id, Host: identity.KeyFingerprint(key.Public), Key: key.PublicKey(), Home: home, TTL: time.Hour}
 	chain, err := issuer.Issue(order, time.Now())
-	if err == nil {
-		err = files.Switch(key, chain)
-	}
+	a.check(err)
+	a.check(files.Switch(key, chain))
+	return files
+}
+
+func (a *Authority) check(err error) {
+	a.t.Helper()
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return files
 }

@@ -110,10 +110,7 @@ func workersIn(region string, subjects []subject) (names []string) {
 // notice that. All subjects share the roster, so only the first waits for the silent addresses.
 func (l *leaver) noticeSilentRegion(ctx context.Context) {
 	region := subject{ID: identity.ID{Role: identity.Node, Region: l.Region}, roster: l.roster}
-	err := l.ask(ctx, client.Region, region.runningPeers(client.Region), func(ctx context.Context, conn *client.Conn) error {
-		_, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
-		return err
-	})
+	err := l.ask(ctx, client.Region, region.runningPeers(client.Region), client.RegionStatus(&regionpb.StatusRequest{}, new(*regionpb.StatusResponse)))
 	if exit.Code(err) != exit.Unanswered {
 		return
 	}
@@ -189,10 +186,7 @@ func (l leaver) leave(ctx context.Context) (out Left, err error) {
 // strandedTokens returns the ids of the active tokens that name none of the remaining global nodes.
 func (l leaver) strandedTokens(ctx context.Context) (ids []string) {
 	var tokens []Token
-	err := l.client.AskIssuerBesides(ctx, l.Name, func(ctx context.Context, conn *client.Conn) (err error) {
-		tokens, err = listTokens(ctx, conn)
-		return err
-	})
+	err := l.client.AskIssuerBesides(ctx, l.Name, client.Into(&tokens, listTokens))
 	if err != nil {
 		l.cfg.Note("cannot check whether join tokens depend on %s; see 'firebreak token list': %v", l.path, err)
 	}

@@ -37,6 +37,15 @@ func Members(ctx context.Context, conn *client.Conn, name string) ([]Member, err
 	return listMembers(ctx, conn, &issuerpb.ListMembersRequest{Name: name})
 }
 
+// MembersNamed is like [Members], but connects to a global node. It asks the node of that name last.
+func MembersNamed(ctx context.Context, c *client.Client, name string) (all []Member, err error) {
+	err = c.AskIssuerBesides(ctx, name, func(ctx context.Context, conn *client.Conn) (err error) {
+		all, err = Members(ctx, conn, name)
+		return err
+	})
+	return all, err
+}
+
 func listMembers(ctx context.Context, conn *client.Conn, request *issuerpb.ListMembersRequest) (all []Member, _ error) {
 	for page, err := range client.Messages(conn.Issuer().ListMembers(ctx, request)) {
 		if err != nil {

@@ -44,18 +44,14 @@ func (o Order) nameToReplace() (string, error) {
 
 // checkReplace returns an error if the host that has an identity may still be needed.
 func checkReplace(ctx context.Context, c *client.Client, o Order, id identity.ID) error {
-	var members []Member
-	err := c.AskIssuerBesides(ctx, id.Name, func(ctx context.Context, conn *client.Conn) (err error) {
-		members, err = Members(ctx, conn, id.Name)
-		return err
-	})
+	members, err := MembersNamed(ctx, c, id.Name)
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.ID != id || m.Revoked })
 	if err != nil || len(members) == 0 {
 		return err
 	}
 	r := replacement{Order: o, old: members[len(members)-1], pause: backoff.Wait}
 	r.hosts = func(ctx context.Context) (list overview.HostList, _ error) {
-		err := c.Around().AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error { return conn.Get(ctx, "hosts", &list) })
+		err := c.Around().AskRouter(ctx, client.View("hosts", &list))
 		return list, err
 	}
 	return r.check(ctx)

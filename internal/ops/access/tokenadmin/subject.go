@@ -50,11 +50,7 @@ func findSubjects(ctx context.Context, c *client.Client, texts []string, unliste
 		if err != nil {
 			return nil, err
 		}
-		var members []Member
-		err = c.AskIssuerBesides(ctx, p.name, func(ctx context.Context, conn *client.Conn) (err error) {
-			members, err = Members(ctx, conn, p.name)
-			return err
-		})
+		members, err := MembersNamed(ctx, c, p.name)
 		if err != nil {
 			return nil, err
 		}

@@ -203,10 +203,7 @@ func isNewRegion(ctx context.Context, conn *client.Conn, region string) (bool, e
 
 // ListTokens returns all active tokens and the newest others, the oldest first.
 func ListTokens(ctx context.Context, c *client.Client) (all []Token, err error) {
-	err = c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
-		all, err = listTokens(ctx, conn)
-		return err
-	})
+	err = c.AskIssuer(ctx, client.Into(&all, listTokens))
 	return all, err
 }
 

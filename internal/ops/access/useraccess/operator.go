@@ -127,7 +127,7 @@ func Sign(ctx context.Context, c *client.Client, ca *identity.Authority, r Reque
 		if len(routers) == 0 {
 			routers = routersOf(ctx, c)
 		}
-		members, err := membersNamed(ctx, c, r.Name)
+		members, err := tokenadmin.MembersNamed(ctx, c, r.Name)
 		if slices.ContainsFunc(members, func(m tokenadmin.Member) bool { return m.ID.Role == identity.Operator && m.Revoked }) {
 			return out, fmt.Errorf("operator/%s was revoked permanently: ask for a request with another name", r.Name)
 		}

@@ -141,7 +141,7 @@ func List(ctx context.Context, c *client.Client) ([]Reader, error) {
 			all = append(all, Reader{t.Name, "invited", t.ID, t.Expires})
 		}
 	}
-	members, err := membersNamed(ctx, c, "")
+	members, err := tokenadmin.MembersNamed(ctx, c, "")
 	for _, m := range members {
 		state := "active"
 		if m.Revoked {
@@ -154,14 +154,6 @@ func List(ctx context.Context, c *client.Client) ([]Reader, error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Reader) int { return cmp.Compare(a.Name, b.Name) })
-	return all, err
-}
-
-func membersNamed(ctx context.Context, c *client.Client, name string) (all []tokenadmin.Member, err error) {
-	err = c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
-		all, err = tokenadmin.Members(ctx, conn, name)
-		return err
-	})
 	return all, err
 }
 
@@ -183,7 +175,7 @@ func Revoke(ctx context.Context, c *client.Client, name string) error {
 			return err
 		}
 	}
-	members, err := membersNamed(ctx, c, name+identity.ReaderSuffix)
+	members, err := tokenadmin.MembersNamed(ctx, c, name+identity.ReaderSuffix)
 	if err != nil {
 		return err
 	}

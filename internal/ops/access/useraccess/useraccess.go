@@ -132,7 +132,7 @@ func advertised(ctx context.Context, c *client.Client, at client.Endpoint) strin
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
 	var f overview.Fleet
-	_ = c.Ask(ctx, client.Router, at, func(ctx context.Context, conn *client.Conn) error { return conn.Get(ctx, "fleet", &f) })
+	_ = c.Ask(ctx, client.Router, at, client.View("fleet", &f))
 	for _, n := range f.Nodes {
 		if n.Role == client.Router && n.Name == f.Router.Name {
 			return n.GRPC

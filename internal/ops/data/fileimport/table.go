@@ -3,6 +3,7 @@ package fileimport
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,10 +32,8 @@ func (t Table) holdsDates(column string) bool {
 
 // Unknown returns the error that a column does not exist or cannot be written.
 func (t Table) Unknown(column string) error {
-	for _, c := range t.Computed {
-		if strings.EqualFold(c, column) {
-			return fmt.Errorf("column %s of table %s is a generated column: leave it out", column, t.Name)
-		}
+	if contains(t.Computed, column) {
+		return fmt.Errorf("column %s of table %s is a generated column: leave it out", column, t.Name)
 	}
 	return fmt.Errorf("table %s has no column %s (it has %s)", t.Name, quotedName(column), strings.Join(t.Columns, ", "))
 }
@@ -49,12 +48,7 @@ func quotedName(name string) string {
 }
 
 func contains(names []string, name string) bool {
-	for _, n := range names {
-		if strings.EqualFold(n, name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
 }
 
 // columnsSQL describes the columns of a table.

@@ -3,7 +3,6 @@ package query
 import (
 	"context"
 	"errors"
-	"io"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -94,15 +93,8 @@ func (w *watcher) stream(ctx context.Context, conn *client.Conn) error {
 	if w.resumes() {
 		req = &regionpb.WatchQueryRequest{Id: w.id, From: &w.from}
 	}
-	s, err := conn.Region().WatchQuery(ctx, req)
-	if err != nil {
-		return err
-	}
-	for {
-		m, err := s.Recv()
-		if errors.Is(err, io.EOF) {
-			return exit.With(exit.Unanswered, errors.New("the node closed the stream"))
-		} else if err != nil {
+	for m, err := range client.Messages(conn.Region().WatchQuery(ctx, req)) {
+		if err != nil {
 			return err
 		}
 		w.received = true
@@ -110,6 +102,7 @@ func (w *watcher) stream(ctx context.Context, conn *client.Conn) error {
 			return err
 		}
 	}
+	return exit.With(exit.Unanswered, errors.New("the node closed the stream"))
 }
 
 // handle delivers an event. If a new snapshot begins after rows were delivered, it

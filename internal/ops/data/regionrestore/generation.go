@@ -86,9 +86,6 @@ func predates(s *regionpb.StatusResponse, later *regionpb.LaterCheckpoint) bool 
 func statusOf(ctx context.Context, c *client.Client, n client.Endpoint) (answer *regionpb.StatusResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
-	err = c.Ask(ctx, client.Region, n, func(ctx context.Context, conn *client.Conn) (err error) {
-		answer, err = conn.Region().Status(ctx, &regionpb.StatusRequest{})
-		return err
-	})
+	err = c.Ask(ctx, client.Region, n, client.RegionStatus(&regionpb.StatusRequest{}, &answer))
 	return answer, err
 }

@@ -23,13 +23,11 @@ func find(ctx context.Context, c *client.Client, region string) (nodes []client.
 		}
 	}
 	if c.HasNode() {
-		err = c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
-			answer, err := conn.Region().Status(ctx, &regionpb.StatusRequest{Nodes: true})
-			for _, n := range append(answer.GetNodes(), answer) {
-				add(n.GetRegion(), n.GetNode(), n.GetGrpc())
-			}
-			return err
-		})
+		var answer *regionpb.StatusResponse
+		err = c.AskNode(ctx, client.Region, client.RegionStatus(&regionpb.StatusRequest{Nodes: true}, &answer))
+		for _, n := range append(answer.GetNodes(), answer) {
+			add(n.GetRegion(), n.GetNode(), n.GetGrpc())
+		}
 	} else {
 		var roster []statussurvey.Entry
 		roster, err = statussurvey.Roster(ctx, c)

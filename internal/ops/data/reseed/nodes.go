@@ -75,10 +75,7 @@ func askGateway(
 ) (answer *regionpb.StatusResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err = c.Ask(ctx, client.Region, gateway, func(ctx context.Context, conn *client.Conn) (err error) {
-		answer, err = conn.Region().Status(ctx, &regionpb.StatusRequest{Nodes: true})
-		return err
-	})
+	err = c.Ask(ctx, client.Region, gateway, client.RegionStatus(&regionpb.StatusRequest{Nodes: true}, &answer))
 	return answer, err
 }
 

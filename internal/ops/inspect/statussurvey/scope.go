@@ -60,12 +60,9 @@ func (s *Survey) addScope(ctx context.Context, c *client.Client, at client.Endpo
 	if node.Role != alarm.RoleRegion {
 		return
 	}
-	// Without an answer, the contact stays unknown.
-	_ = c.Ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
-		reply, err := conn.Region().Status(ctx, &regionpb.StatusRequest{TryGlobals: true})
-		s.globals = reply.GetGlobalContact()
-		return err
-	})
+	var reply *regionpb.StatusResponse // without an answer, the contact stays unknown
+	_ = c.Ask(ctx, client.Region, at, client.RegionStatus(&regionpb.StatusRequest{TryGlobals: true}, &reply))
+	s.globals = reply.GetGlobalContact()
 	switch s.globals {
 	case regionpb.GlobalContact_GLOBAL_CONTACT_REFUSED:
 		s.Alarms = alarm.BlameRefusal(s.Alarms, alarm.Process{Role: node.Role, Region: node.Region, Name: node.Name, Joined: node.Joined})

@@ -67,10 +67,7 @@ func List(ctx context.Context, c *client.Client) (Listing, error) {
 		return Listing{}, err
 	}
 	found, errs := client.AllAtMost(len(nodes), nodes, func(n client.Endpoint) (records []Record, err error) {
-		err = c.AskFirst(ctx, client.AnyRole, []client.Endpoint{n}, func(ctx context.Context, conn *client.Conn) error {
-			records, err = receive(ctx, conn)
-			return err
-		})
+		err = c.AskFirst(ctx, client.AnyRole, []client.Endpoint{n}, client.Into(&records, receive))
 		return records, err
 	})
 	if len(nodes) > 0 && !slices.Contains(errs, nil) {

@@ -101,13 +101,9 @@ func (h *first) certifyGlobal(f config.File) error {
 	if err != nil {
 		return err
 	}
-	public, err := identity.ParsePublicKey(key.Public)
-	if err != nil {
-		return err
-	}
 	chain, err := h.issuer.Issue(identity.Order{
 		ID:   identity.ID{Fleet: h.Fleet, Role: identity.Global, Name: f.Shared().Node},
-		Host: identity.HostOf(hostKey.PublicKey()), Key: public, Hosts: []string{installation.Advertised(f)}, TTL: h.TTL,
+		Host: identity.HostOf(hostKey.PublicKey()), Key: key.PublicKey(), Hosts: []string{installation.Advertised(f)}, TTL: h.TTL,
 	}, time.Now())
 	if err != nil {
 		return err

@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -110,13 +110,9 @@ func (e Edge) recordSeenAt(address string) {
 func AskRouters(ctx context.Context, source *identity.Source, routers []string) (all []*routerv1.Namesake, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, askEvery)
 	defer cancel()
-	replies := make([]*routerv1.ListNamesakesResponse, len(routers))
-	errs := make([]error, len(routers))
-	var asked sync.WaitGroup
-	for i, address := range routers {
-		asked.Go(func() { replies[i], errs[i] = askRouter(ctx, source, address) })
-	}
-	asked.Wait()
+	replies, errs := client.All(routers, func(address string) (*routerv1.ListNamesakesResponse, error) {
+		return askRouter(ctx, source, address)
+	})
 	for i, reply := range replies {
 		all = append(all, reply.GetNamesakes()...)
 		code := status.Code(errs[i])

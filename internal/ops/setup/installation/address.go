@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
 // Name returns the name of this host as the name of a node.
@@ -119,16 +120,6 @@ func HasIP(host string) bool {
 // containerLink matches the names of interfaces that lead only to containers and virtual machines.
 var containerLink = regexp.MustCompile(`^(docker|br-|podman|cni|veth|virbr|lx[cd]br|nomad)`)
 
-func ownIPs() (out []netip.Addr) {
-	all, _ := net.InterfaceAddrs() // without them, the user gives the address
-	for _, a := range all {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
-			out = append(out, prefix.Addr())
-		}
-	}
-	return out
-}
-
 // anywhere has addresses that are reserved for documentation, so only a default route leads there.
 var anywhere = []string{"203.0.113.254:9", "[2001:db8:ffff::1]:9"}
 
@@ -141,7 +132,7 @@ func detect(ctx context.Context, globals []string) (_ netip.Addr, why string, _ 
 	if ip, ok := sourceFor(ctx, anywhere); ok {
 		return ip, "the default route uses it", nil
 	}
-	own := ownIPs()
+	own := slices.DeleteFunc(network.OwnIPs(), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() })
 	if len(own) != 1 {
 		return netip.Addr{}, "", fmt.Errorf("this host has %d addresses, and the routing table does not show which one other hosts can reach: give --address",
 			len(own))

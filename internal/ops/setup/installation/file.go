@@ -128,8 +128,7 @@ func (l Layout) OriginOf(role config.Role) Origin {
 
 // detectedLine repeats the host in its comment, so an address that somebody has edited does not match.
 func detectedLine(advertise string) string {
-	host, _, _ := net.SplitHostPort(advertise)
-	return fmt.Sprintf("advertise = %q # join detected %s, and replaces it if the host loses it", advertise, host)
+	return fmt.Sprintf("advertise = %q # join detected %s, and replaces it if the host loses it", advertise, hostOf(advertise))
 }
 
 // AddHome returns the text of an edge's drafted configuration file with the key home, and its values.
@@ -194,8 +193,7 @@ func hostPort(host string, port int) string { return net.JoinHostPort(host, strc
 
 // Advertised returns the host at which others dial a process; "" for an edge.
 func Advertised(f config.File) string {
-	host, _, _ := net.SplitHostPort(cmp.Or(config.GRPCOf(f).Advertise, config.GRPCOf(f).Listen))
-	return host
+	return hostOf(cmp.Or(config.GRPCOf(f).Advertise, config.GRPCOf(f).Listen))
 }
 
 // OwnGRPC returns the host:port at which this host reaches the gRPC port of its process; "" for an

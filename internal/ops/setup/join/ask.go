@@ -49,7 +49,7 @@ func knownTo(f config.File) known {
 	own := renewal.AddressesOf(f)
 	skip := append(l.Gone, own.GetGrpc(), own.GetGossip())
 	merge := func(lists ...[]string) []string { return network.Without(network.Distinct(lists...), skip...) }
-	return known{merge(l.Globals, k.globals), merge(l.Routers, k.routers), merge(l.Seeds, seedsInFile(f)), l.Revoked}
+	return known{merge(l.Globals, k.globals), merge(l.Routers, k.routers), merge(l.Seeds, config.GossipOf(f).Seeds), l.Revoked}
 }
 
 // ask calls the process at a host:port with a certificate.
@@ -68,10 +68,7 @@ func askAll[R any](
 	ctx context.Context, f identity.Files, addresses []string, call func(context.Context, *client.Conn) (R, error),
 ) ([]R, []error) {
 	return client.All(addresses, func(address string) (result R, _ error) {
-		err := ask(ctx, f, address, func(ctx context.Context, conn *client.Conn) (err error) {
-			result, err = call(ctx, conn)
-			return err
-		})
+		err := ask(ctx, f, address, client.Into(&result, call))
 		return result, err
 	})
 }
@@ -123,6 +120,3 @@ func withPortOf(other string, addresses []string) (out []string) {
 	}
 	return out
 }
-
-// seedsInFile returns the seeds of a configuration file. A node without any may begin alone.
-func seedsInFile(f config.File) []string { return config.GossipOf(f).Seeds }

@@ -156,9 +156,6 @@ func (w WaitConfig) mayBeFirewalled(ctx context.Context) bool {
 		return false
 	}
 	var s *regionv1.StatusResponse
-	err := w.askSelf(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
-		s, err = conn.Region().Status(ctx, &regionv1.StatusRequest{})
-		return err
-	})
+	err := w.askSelf(ctx, client.RegionStatus(&regionv1.StatusRequest{}, &s))
 	return err == nil && !s.GetGateway()
 }

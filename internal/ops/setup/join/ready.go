@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -36,10 +37,7 @@ func (w WaitConfig) silent(ctx context.Context, err error) error {
 
 func (w WaitConfig) regionCaughtUp(ctx context.Context) ([]string, error) {
 	var s *regionv1.StatusResponse
-	err := w.askSelf(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
-		s, err = conn.Region().Status(ctx, &regionv1.StatusRequest{})
-		return err
-	})
+	err := w.askSelf(ctx, client.RegionStatus(&regionv1.StatusRequest{}, &s))
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +87,8 @@ func checkPeers[P peer](ctx context.Context, w WaitConfig, peers []P, caughtUp b
 	}
 	port := portOf(renewal.AddressesOf(w.File).GetGossip())
 	isLast := caughtUp && w.isShortLived() // its seeds have expired
-	if len(met) == 0 && !isLast && len(seedsInFile(w.File)) > 0 && len(knownTo(w.File).seeds) > 0 {
+	// A node without seeds in its file may begin alone.
+	if len(met) == 0 && !isLast && len(config.GossipOf(w.File).Seeds) > 0 && len(knownTo(w.File).seeds) > 0 {
 		return nil, w.whyAlone(ctx)
 	}
 	if !caughtUp && len(lost) > 0 && w.isShortLived() {

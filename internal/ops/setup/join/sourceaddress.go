@@ -3,11 +3,13 @@ package join
 import (
 	"context"
 	"net"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
 // address returns the address of a source from its flag, or else from a variable; "" if neither has one.
@@ -46,14 +48,11 @@ func isOnThisHost(ctx context.Context, address string) bool {
 			return true
 		}
 	}
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", name)
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 	return err == nil && !slices.ContainsFunc(ips, isForeign)
 }
 
-func isForeign(ip net.IP) bool {
-	own, _ := net.InterfaceAddrs() // without them, the user gives the flag
-	return !ip.IsLoopback() && !ip.IsUnspecified() && !slices.ContainsFunc(own, func(a net.Addr) bool {
-		network, ok := a.(*net.IPNet)
-		return ok && network.IP.Equal(ip)
-	})
+func isForeign(ip netip.Addr) bool {
+	ip = ip.Unmap().WithZone("")
+	return !ip.IsLoopback() && !ip.IsUnspecified() && !slices.Contains(network.OwnIPs(), ip)
 }

@@ -47,10 +47,7 @@ func (s socket) Wait(ctx context.Context, req *regionpb.WaitRequest) (answer *re
 }
 
 func (s socket) Status(ctx context.Context, req *regionpb.StatusRequest) (answer *regionpb.StatusResponse, err error) {
-	err = s.ask(ctx, func(ctx context.Context, conn *client.Conn) error {
-		answer, err = conn.Region().Status(ctx, req)
-		return err
-	})
+	err = s.ask(ctx, client.RegionStatus(req, &answer))
 	return answer, err
 }
 

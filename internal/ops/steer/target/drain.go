@@ -48,10 +48,7 @@ func fetchOrLocal(ctx context.Context, c *client.Client) (list, error) {
 		return l, routerErr
 	}
 	routerErr = fmt.Errorf("%w\nwithout a router, add --node with the address of the worker, or of a global node for a region", routerErr)
-	err := c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) (err error) {
-		l, err = ofRegionNode(ctx, conn)
-		return err
-	})
+	err := c.AskNode(ctx, client.Region, client.Into(&l, ofRegionNode))
 	if err != nil {
 		return l, routerErr
 	}

@@ -133,12 +133,7 @@ const issuerWithin = 3 * time.Second
 
 // isMember reports whether an issuer answers and knows a name. A router may not know who has joined.
 func isMember(ctx context.Context, c *client.Client, name string) bool {
-	var members []tokenadmin.Member
-	c = c.WithTimeout(min(c.Timeout(), issuerWithin))
-	_ = c.AskIssuerBesides(ctx, name, func(ctx context.Context, conn *client.Conn) (err error) {
-		members, err = tokenadmin.Members(ctx, conn, name)
-		return err
-	})
+	members, _ := tokenadmin.MembersNamed(ctx, c.WithTimeout(min(c.Timeout(), issuerWithin)), name)
 	return len(members) > 0
 }
 

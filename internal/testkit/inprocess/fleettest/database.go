@@ -2,7 +2,6 @@ package fleettest
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -68,9 +67,7 @@ func StartDatabase(t testing.TB) *Database {
 func (d *Database) Start() {
 	d.t.Helper()
 	n, err := region.New(d.t.Context(), d.cfg)
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	d.fleet.check(err)
 	d.Stop = d.fleet.Go(n.Run)
 }
 
@@ -79,10 +76,7 @@ func (d *Database) WaitReady() {
 	d.t.Helper()
 	Eventually(d.t, "the node is ready", func() bool {
 		var status *regionpb.StatusResponse
-		err := d.Client.AskNode(d.t.Context(), client.Region, func(ctx context.Context, conn *client.Conn) (err error) {
-			status, err = conn.Region().Status(ctx, &regionpb.StatusRequest{})
-			return err
-		})
+		err := d.Client.AskNode(d.t.Context(), client.Region, client.RegionStatus(&regionpb.StatusRequest{}, &status))
 		return err == nil && status.GetFit()
 	})
 }
@@ -127,9 +121,7 @@ func (d *Database) Rows(sql string) string {
 func (d *Database) File(name, text string) string {
 	d.t.Helper()
 	path := filepath.Join(d.t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		d.t.Fatal(err)
-	}
+	d.fleet.check(os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -138,13 +130,9 @@ func (d *Database) SQLiteFile(sql string) string {
 	d.t.Helper()
 	path := filepath.Join(d.t.TempDir(), "other.db")
 	db, err := plainsqlite.Open(path, plainsqlite.Config{})
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	d.fleet.check(err)
 	awkward := filepath.Join(filepath.Dir(path), "other ?#%.db") // these characters mean something in a URI
-	if err := errors.Join(db.Script("PRAGMA journal_mode = DELETE;"+sql), db.Close(), os.Rename(path, awkward)); err != nil {
-		d.t.Fatal(err)
-	}
+	d.fleet.check(errors.Join(db.Script("PRAGMA journal_mode = DELETE;"+sql), db.Close(), os.Rename(path, awkward)))
 	return awkward
 }
 

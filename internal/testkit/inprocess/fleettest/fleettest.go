@@ -63,9 +63,7 @@ func (f *Fleet) Client(role identity.Role, settings client.Settings) *client.Cli
 	files := f.Files(identity.ID{Role: role, Name: "me"})
 	settings.Cert, settings.Key, settings.CA = files.Cert, files.Key, files.CA
 	c, err := client.New(client.Config{Settings: settings, Context: client.DevContext}) // not the user's variables
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	f.check(err)
 	return c
 }
 
@@ -88,9 +86,7 @@ func (f *Fleet) Go(run func(context.Context) error) (stop func()) {
 func (f *Fleet) Serve(id identity.ID, register func(grpc.ServiceRegistrar)) string {
 	f.t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	f.check(err)
 	server := rpc.NewServer(rpc.ServerConfig{Identity: f.Source(id)})
 	register(server)
 	f.Go(func(ctx context.Context) error { return rpc.Serve(ctx, server, listener) })
@@ -121,4 +117,11 @@ func Nowhere(t testing.TB) string {
 		t.Fatal(err)
 	}
 	return address
+}
+
+func (f *Fleet) check(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
 }

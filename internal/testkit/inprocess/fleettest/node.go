@@ -32,9 +32,7 @@ func (f *Fleet) GlobalAt(address, name string, seeds ...string) (_ global.Addres
 		Fleet: Name, Node: fleet.Worker(name), Identity: f.Source(identity.ID{Role: identity.Global, Name: name}),
 		Data: filepath.Join(f.Dir, name), Durability: sqlite.OS, Gossip: "127.0.0.1:0", GRPC: address, Seeds: seeds,
 	})
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	f.check(err)
 	return n.Addresses(), f.Go(n.Run)
 }
 
@@ -51,9 +49,7 @@ func (f *Fleet) RouterAt(address, data, name, global string) (_ string, stop fun
 		Fleet: Name, Node: fleet.Worker(name), Identity: f.Source(identity.ID{Role: identity.Router, Name: name}),
 		Data: data, GRPC: address, Globals: []string{global}, Version: "test",
 	})
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	f.check(err)
 	return n.Addresses().GRPC, f.Go(n.Run)
 }
 
@@ -80,9 +76,7 @@ func (f *Fleet) Node(regionName, name string, change func(*region.Config)) Node 
 		change(&cfg)
 	}
 	n, err := region.New(f.t.Context(), cfg)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	f.check(err)
 	at := n.Addresses()
 	return Node{GRPC: at.GRPC, HTTP: at.HTTP, Gossip: at.Gossip, Socket: cfg.Socket, Stop: f.Go(n.Run)}
 }
@@ -91,9 +85,7 @@ func (f *Fleet) Node(regionName, name string, change func(*region.Config)) Node 
 func (f *Fleet) Reconcile(n Node, machines ...*regionpb.Machine) {
 	f.t.Helper()
 	conn, err := rpc.DialSocket(n.Socket)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	f.check(err)
 	defer conn.Close()
 	Eventually(f.t, "the node takes the list", func() bool {
 		list, err := regionpb.NewRegionServiceClient(conn).Reconcile(f.t.Context(), grpc.WaitForReady(true))
@@ -113,9 +105,7 @@ func (f *Fleet) RouterClient(address string) routerpb.RouterServiceClient {
 	f.t.Helper()
 	operator := f.Source(identity.ID{Role: identity.Operator, Name: "me"})
 	conn, err := rpc.Dial(address, operator, identity.HasRole(Name, identity.Router))
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	f.check(err)
 	f.t.Cleanup(func() { _ = conn.Close() })
 	return routerpb.NewRouterServiceClient(conn)
 }

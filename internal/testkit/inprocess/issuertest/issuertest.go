@@ -92,10 +92,8 @@ func (f *Fleet) certify(h *Host, id identity.ID, ttl time.Duration) {
 	f.check(err)
 	key, err := identity.NewKey()
 	f.check(err)
-	public, err := identity.ParsePublicKey(key.Public)
-	f.check(err)
 	order := identity.Order{
-		ID: id, Host: identity.HostOf(host.PublicKey()), Key: public, Hosts: []string{"192.0.2.1"}, TTL: ttl,
+		ID: id, Host: identity.HostOf(host.PublicKey()), Key: key.PublicKey(), Hosts: []string{"192.0.2.1"}, TTL: ttl,
 	}
 	chain, err := f.Key.Issue(order, time.Now())
 	f.check(err)
