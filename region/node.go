@@ -37,6 +37,7 @@
 package region
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -232,10 +233,7 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 
 // grpcAddress returns the address that clients dial.
 func (n *Node) grpcAddress() string {
-	if n.cfg.GRPCAdvertise != "" {
-		return n.cfg.GRPCAdvertise
-	}
-	return n.servers.grpcListener.Addr().String()
+	return cmp.Or(n.cfg.GRPCAdvertise, n.servers.grpcListener.Addr().String())
 }
 
 // Addresses returns the addresses of the node's listeners.

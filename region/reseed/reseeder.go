@@ -83,8 +83,8 @@ func New(cfg Config, start *Start) *Reseeder {
 	}
 }
 
-// Prepare implements grpcapi.Reseeder. It restores a checkpoint next to the database and compares
-// both.
+// Prepare restores a node's last checkpoint before a time next to the database, and compares both.
+// The zero time means the newest. If there is no such checkpoint, the error is fs.ErrNotExist.
 func (r *Reseeder) Prepare(
 	ctx context.Context, from, of string, at time.Time,
 ) (*regionv1.PrepareReseedResponse, error) {
@@ -149,8 +149,8 @@ func userTables(all []schema.Table) []schema.Table {
 	})
 }
 
-// Begin implements grpcapi.Reseeder. It schedules the reseed and makes Run return
-// ErrRestart.
+// Begin schedules the reseed and makes Run return ErrRestart. `back` is a former generation
+// to return to; zero means the prepared checkpoint.
 func (r *Reseeder) Begin(g, back gossip.Generation) error { return r.schedule(g, back, false) }
 
 // schedule is Begin. settled says that the region does not wait for its workers again.

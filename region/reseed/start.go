@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 )
 
 // Start decides in which generation a node runs. The node calls Open, opens its database,
@@ -54,17 +55,11 @@ func (s *Start) Recall(g gossip.Generation) {
 // Unsettled reports whether the node starts in a reseed that has not finished.
 func (s *Start) Unsettled() bool { return s.state != (State{}) && !s.state.Settled }
 
-// Database stores the generation of its rows.
-type Database interface {
-	Generation() (string, error)
-	SetGeneration(string) error
-}
-
 // Adopt makes the node use the generation of its database, even if the configuration
 // differs, so that rows of an abandoned generation never reach the region. A database
 // without a generation is new, a checkpoint, or was stored without one; it gets the
 // generation of the node.
-func (s *Start) Adopt(db Database) error {
+func (s *Start) Adopt(db *sqlite.DB) error {
 	text, err := db.Generation()
 	if err != nil {
 		return err

@@ -34,14 +34,6 @@ const (
 	repeatStopInterval = 5 * time.Second        // before the daemon is told again to stop the same machine
 )
 
-// Index is the part of [watch.Hub] that a Driver uses.
-type Index interface {
-	Handovers() (open map[fleet.MachineID]watch.Handover, changed <-chan struct{})
-	MachineRows(id fleet.MachineID) []claim.Row
-	Unexpired() map[fleet.MachineID]watch.Handover
-	Suspect(w fleet.Worker) bool
-}
-
 // Ledger is the part of this worker's ledger that a Driver uses.
 type Ledger interface {
 	OwnRow(ctx context.Context, id fleet.MachineID) (own claim.Row, ok bool, err error)
@@ -61,7 +53,7 @@ type Config struct {
 	Self          claim.Location
 	Started       time.Time     // when this node started
 	AlarmsEarlier time.Duration // shortens the time before alarms, for tests
-	Index         Index
+	Index         *watch.Hub
 	Ledger        Ledger
 	Lists         Lists
 	Mesh          peer.Mesh

@@ -33,7 +33,7 @@ func (h *Handler) queries(w http.ResponseWriter, r *http.Request) {
 	begin := func(columns []string) error {
 		out = newStream(w, h.Stall)
 		out.begin()
-		_ = out.columns(columns)
+		out.columns(columns)
 		out.flush()
 		return out.err
 	}

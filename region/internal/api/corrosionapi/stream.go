@@ -61,16 +61,8 @@ func (s *stream) flush() {
 	}
 }
 
-func (s *stream) columns(names []string) error {
-	b := []byte(`{"columns":[`)
-	for i, n := range names {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = jsonvalue.AppendText(b, n)
-	}
-	s.line(append(b, "]}\n"...))
-	return s.err
+func (s *stream) columns(names []string) {
+	s.line(append(jsonvalue.AppendList([]byte(`{"columns":`), names, jsonvalue.AppendText), "}\n"...))
 }
 
 func (s *stream) row(id uint64, cells []record.Value) error {

@@ -174,7 +174,7 @@ func (h *Handler) abort(r *http.Request, out *stream) {
 // writeRows writes the rows of a snapshot. It returns errors of reading; errors of
 // writing are in out.err.
 func writeRows(out *stream, columns []string, snap *subscription.Snapshot, start time.Time) error {
-	_ = out.columns(columns)
+	out.columns(columns)
 	for {
 		rows, err := snap.Next()
 		if err != nil {

@@ -81,15 +81,11 @@ func (h *Handler) transactions(w http.ResponseWriter, r *http.Request) {
 
 // writeCommitted responds to a committed transaction.
 func (h *Handler) writeCommitted(w http.ResponseWriter, results []sqlite.Affected, commit store.Commit, took time.Duration) {
-	b := []byte(`{"results":[`)
-	for i, res := range results {
-		if i > 0 {
-			b = append(b, ',')
-		}
+	b := jsonvalue.AppendList([]byte(`{"results":`), results, func(b []byte, res sqlite.Affected) []byte {
 		b = append(strconv.AppendInt(append(b, `{"rows_affected":`...), res.Rows, 10), `,"time":`...)
-		b = append(jsonvalue.AppendReal(b, res.Time.Seconds()), '}')
-	}
-	b = jsonvalue.AppendReal(append(b, `],"time":`...), took.Seconds())
+		return append(jsonvalue.AppendReal(b, res.Time.Seconds()), '}')
+	})
+	b = jsonvalue.AppendReal(append(b, `,"time":`...), took.Seconds())
 	b = append(b, `,"version":`...)
 	writer := h.DB.Incarnation()
 	if commit.Point.Sequence > 0 {

@@ -23,9 +23,14 @@ import (
 	"github.com/firebreak-dev/firebreak/region/actor"
 	"github.com/firebreak-dev/firebreak/region/internal/api/edgequery"
 	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
+	"github.com/firebreak-dev/firebreak/region/internal/database/recovery"
+	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
+	"github.com/firebreak-dev/firebreak/region/internal/database/tablerestore"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/bulkremoval"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/unwritable"
+	"github.com/firebreak-dev/firebreak/region/reseed"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
@@ -47,19 +52,6 @@ type Barrier interface {
 	Wait(ctx context.Context, scope regionv1.WaitScope, points []record.Position) (*regionv1.WaitResponse, error)
 }
 
-// ListEvents is notified of events that operators should know about the machines of
-// this worker.
-type ListEvents interface {
-	// ListAccepted is called when a full list was accepted. `confirmed` is set if a
-	// person confirmed the existing rows instead of sending a list.
-	ListAccepted(confirmed bool)
-	// ListRefused is called with the error of a full list that was refused.
-	ListRefused(why error)
-	// BulkRemoved is called after one call ended most of the worker's machines. `by`
-	// describes the caller.
-	BulkRemoved(by string, loss ledger.BulkRemoval)
-}
-
 // Server implements regionv1.RegionServiceServer. Set all fields before the first call.
 type Server struct {
 	regionv1.UnimplementedRegionServiceServer
@@ -70,16 +62,16 @@ type Server struct {
 	Reader     *machinequery.Reader
 	Hub        *watch.Hub
 	Watches    *watch.Server
-	ListEvents ListEvents
+	ListEvents *bulkremoval.Recorder
 	Daemons    *daemon.Registry
 	SQL        Querier
 	Write      Execer
 	Live       *subscription.Engine
-	Schemas    Schemas
+	Schemas    schemafile.Database
 	Barrier    Barrier
-	Reseeds    Reseeder
-	Recovery   Recovery
-	Tables     TableRestorer
+	Reseeds    *reseed.Reseeder
+	Recovery   *recovery.Guard
+	Tables     *tablerestore.Restorer
 	Edges      *edgequery.Relay
 	Roster     *edgequery.Roster
 

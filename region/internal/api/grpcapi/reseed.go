@@ -14,16 +14,6 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// Reseeder restores the region of a node from a checkpoint.
-type Reseeder interface {
-	// Prepare restores the checkpoint of a node that was made before a time, or the newest if
-	// the time is zero. If there is no such checkpoint, the error is fs.ErrNotExist.
-	Prepare(ctx context.Context, from, of string, at time.Time) (*regionv1.PrepareReseedResponse, error)
-	// Begin schedules the reseed and ends the process soon after it returns. `back` is
-	// a former generation to return to; zero means the prepared checkpoint.
-	Begin(g, back gossip.Generation) error
-}
-
 // PrepareReseed implements the service.
 func (s *Server) PrepareReseed(ctx context.Context, req *regionv1.PrepareReseedRequest) (*regionv1.PrepareReseedResponse, error) {
 	var at time.Time
@@ -49,11 +39,6 @@ func (s *Server) Reseed(_ context.Context, req *regionv1.ReseedRequest) (*region
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return &regionv1.ReseedResponse{}, nil
-}
-
-// Recovery carries out an operator's decision about lost data.
-type Recovery interface {
-	Recover(context.Context, *regionv1.RecoverRequest) (*regionv1.RecoverResponse, error)
 }
 
 // Recover implements the service.

@@ -13,12 +13,6 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// TableRestorer returns users' tables to the rows of a checkpoint.
-type TableRestorer interface {
-	// Restore returns fs.ErrNotExist if there is no such table or checkpoint.
-	Restore(context.Context, *regionv1.RestoreTablesRequest) (*regionv1.RestoreTablesResponse, error)
-}
-
 // RestoreTables implements the service.
 func (s *Server) RestoreTables(ctx context.Context, req *regionv1.RestoreTablesRequest) (*regionv1.RestoreTablesResponse, error) {
 	if len(req.GetTables()) == 0 || req.GetAtUnixMs() <= 0 {

@@ -10,17 +10,6 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// Schemas manages the schema of the users' tables of one node.
-type Schemas interface {
-	LoadedBeside(ctx context.Context, files []sqlfile.File, tables []schema.Table) (gone []schema.Table, err error)
-	PlanSchema(ctx context.Context, l ddl.Load) (ddl.Plan, error)
-	LoadSchema(ctx context.Context, l ddl.Load) (ddl.Plan, error)
-	SchemaStatus(ctx context.Context) (ddl.Status, error)
-	SchemaHistory(ctx context.Context) ([]ddl.Change, error)
-	// SchemaRefused returns why the configured schema files are not loaded; empty if they are.
-	SchemaRefused() string
-}
-
 // PlanSchema implements the service.
 func (s *Server) PlanSchema(ctx context.Context, req *regionv1.PlanSchemaRequest) (*regionv1.PlanSchemaResponse, error) {
 	load, err := s.parseFiles(ctx, req.GetFiles())

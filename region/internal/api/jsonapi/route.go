@@ -1,6 +1,8 @@
 package jsonapi
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -36,7 +38,7 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "POST", Path: "/api/v1/worker", Summary: "Update this worker's own row",
 			Request: &regionv1.SetWorkerRequest{}, Response: &regionv1.SetWorkerResponse{}, Serve: httpapi.UnaryPost(h.API, api.SetWorker)},
 		{Method: "GET", Path: "/api/v1/machines", Summary: "List the machines of the region", Query: []string{"app", "worker", "ended", "limit", "after"},
-			Response: &regionv1.ListMachinesResponse{}, Serve: h.machines},
+			Response: &regionv1.ListMachinesResponse{}, Serve: httpapi.Unary(readFilter, h.list)},
 		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "Get one machine, with the row of each worker that has published it",
 			Response: &regionv1.GetMachineResponse{}, Serve: httpapi.Unary(func(r *http.Request, m *regionv1.GetMachineRequest) error { m.Id = r.PathValue("id"); return nil }, api.GetMachine)},
 		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "List an app's machines in this region that can take requests, best first", Query: []string{"service"},
@@ -57,13 +59,9 @@ func (h *handler) reconcile(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	shrink, err := httpapi.Flag(r, "allow_shrink")
-	if err != nil {
-		httpapi.Fail(w, err)
-		return
-	}
-	confirm, err := httpapi.Flag(r, "confirm")
-	if err != nil {
+	shrink, errShrink := httpapi.Flag(r, "allow_shrink")
+	confirm, errConfirm := httpapi.Flag(r, "confirm")
+	if err := cmp.Or(errShrink, errConfirm); err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
@@ -71,44 +69,33 @@ func (h *handler) reconcile(w http.ResponseWriter, r *http.Request) {
 	for _, m := range list.GetMachines() {
 		parts = append(parts, &regionv1.ReconcileRequest{Part: &regionv1.ReconcileRequest_Machine{Machine: m}})
 	}
-	s := &receiver[regionv1.ReconcileRequest, regionv1.ReconcileResponse]{ServerStream: httpapi.ServerStream{Ctx: r.Context()}}
-	s.next = func() (*regionv1.ReconcileRequest, error) {
-		if len(parts) == 0 {
-			return nil, io.EOF
-		}
-		p := parts[0]
-		parts = parts[1:]
-		return p, nil
-	}
-	err = h.cfg.API.Reconcile(s)
+	s := &receiver{ServerStream: httpapi.ServerStream{Ctx: r.Context()}, parts: parts}
+	err := h.cfg.API.Reconcile(s)
 	httpapi.Answer(w, s.got, err)
 }
 
-func (h *handler) list(r *http.Request, req *regionv1.ListMachinesRequest) (*regionv1.ListMachinesResponse, error) {
+func (h *handler) list(ctx context.Context, req *regionv1.ListMachinesRequest) (*regionv1.ListMachinesResponse, error) {
 	all := &regionv1.ListMachinesResponse{}
-	err := h.cfg.API.ListMachines(req, httpapi.SendTo(r.Context(), func(res *regionv1.ListMachinesResponse) error {
+	err := h.cfg.API.ListMachines(req, httpapi.SendTo(ctx, func(res *regionv1.ListMachinesResponse) error {
 		all.Machines, all.After = append(all.Machines, res.GetMachines()...), res.GetAfter()
 		return nil
 	}))
 	return all, err
 }
 
-func (h *handler) machines(w http.ResponseWriter, r *http.Request) {
-	ended, err := httpapi.Flag(r, "ended")
-	if err != nil {
-		httpapi.Fail(w, err)
-		return
+// readFilter reads from the URL which machines to list.
+func readFilter(r *http.Request, req *regionv1.ListMachinesRequest) (err error) {
+	if req.Ended, err = httpapi.Flag(r, "ended"); err != nil {
+		return err
 	}
 	q := r.URL.Query()
-	limit := uint64(0)
-	if text := q.Get("limit"); text != "" {
-		if limit, err = strconv.ParseUint(text, 10, 32); err != nil || limit == 0 {
-			httpapi.Fail(w, status.Errorf(codes.InvalidArgument, "limit %q: want a number above 0", text))
-			return
-		}
+	req.App, req.Worker, req.From = q.Get("app"), q.Get("worker"), q.Get("after")
+	limit, err := strconv.ParseUint(q.Get("limit"), 10, 32)
+	if text := q.Get("limit"); text != "" && (err != nil || limit == 0) {
+		return status.Errorf(codes.InvalidArgument, "limit %q: want a number above 0", text)
 	}
-	all, err := h.list(r, &regionv1.ListMachinesRequest{App: q.Get("app"), Worker: q.Get("worker"), Ended: ended, Limit: uint32(limit), From: q.Get("after")})
-	httpapi.Answer(w, all, err)
+	req.Limit = uint32(limit)
+	return nil
 }
 
 // whereabouts documents the answer of where. Its name appears in the OpenAPI document.
@@ -120,7 +107,7 @@ type whereabouts struct {
 
 func (h *handler) where(w http.ResponseWriter, r *http.Request) {
 	app, tag := endpoint.SplitTag(r.PathValue("app"))
-	all, err := h.list(r, &regionv1.ListMachinesRequest{App: app})
+	all, err := h.list(r.Context(), &regionv1.ListMachinesRequest{App: app})
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -145,15 +132,22 @@ func (h *handler) where(w http.ResponseWriter, r *http.Request) {
 
 // receiver passes messages to a method that reads a client stream, and keeps the
 // answer.
-type receiver[Req, Res any] struct {
+type receiver struct {
 	httpapi.ServerStream
-	next func() (*Req, error) // returns io.EOF at the end
-	got  *Res
+	parts []*regionv1.ReconcileRequest // not yet received
+	got   *regionv1.ReconcileResponse
 }
 
-func (s *receiver[Req, Res]) Recv() (*Req, error) { return s.next() }
+func (s *receiver) Recv() (*regionv1.ReconcileRequest, error) {
+	if len(s.parts) == 0 {
+		return nil, io.EOF
+	}
+	next := s.parts[0]
+	s.parts = s.parts[1:]
+	return next, nil
+}
 
-func (s *receiver[Req, Res]) SendAndClose(res *Res) error {
+func (s *receiver) SendAndClose(res *regionv1.ReconcileResponse) error {
 	s.got = res
 	return nil
 }

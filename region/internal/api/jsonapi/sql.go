@@ -116,27 +116,21 @@ func (h *handler) exec(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	b := []byte(`{"results":[`)
-	for i, one := range res.GetResults() {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(b, `{"rows_affected":`...)
-		b = append(jsonvalue.Append(b, record.Of(one.GetRowsAffected())), `,"rows":[`...)
-		for j, row := range one.GetRows() {
-			if j > 0 {
-				b = append(b, ',')
-			}
-			b = sqlvalue.AppendAPIRow(b, sqlvalue.FromRow(row))
-		}
-		b = append(b, "]}"...)
-	}
+	b := jsonvalue.AppendList([]byte(`{"results":`), res.GetResults(), appendResult)
 	point, err := httpapi.JSON(res.GetWritten())
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
-	b = append(append(append(b, `],"written":`...), point...), "}\n"...)
+	b = append(append(append(b, `,"written":`...), point...), "}\n"...)
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(b)
+}
+
+func appendResult(b []byte, r *regionv1.StatementResult) []byte {
+	b = jsonvalue.Append(append(b, `{"rows_affected":`...), record.Of(r.GetRowsAffected()))
+	b = jsonvalue.AppendList(append(b, `,"rows":`...), r.GetRows(), func(b []byte, row *clusterv1.Row) []byte {
+		return sqlvalue.AppendAPIRow(b, sqlvalue.FromRow(row))
+	})
+	return append(b, '}')
 }

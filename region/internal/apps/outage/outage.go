@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
@@ -76,9 +77,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 				again = append(again, app)
 			}
 		}
-		select {
-		case <-beat.Next(outageInterval):
-		case <-ctx.Done():
+		if backoff.Wait(ctx, beat.Until(outageInterval)) != nil {
 			return nil
 		}
 	}

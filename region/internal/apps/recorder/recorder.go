@@ -25,6 +25,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
@@ -100,9 +101,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 		r.look(ctx)
 		r.saveFailuresEarly()
 		pause := min(statefile.Pause(minPause, time.Since(begun)), maxPause)
-		select {
-		case <-beat.Next(pause.Round(minPause)):
-		case <-ctx.Done():
+		if backoff.Wait(ctx, beat.Until(pause.Round(minPause))) != nil {
 			return nil
 		}
 	}

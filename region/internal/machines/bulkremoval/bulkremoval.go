@@ -92,7 +92,8 @@ func Open(cfg Config) *Recorder {
 	return r
 }
 
-// ListAccepted implements [grpcapi.ListEvents].
+// ListAccepted is called when a full list was accepted. `confirmed` is set if a
+// person confirmed the existing rows instead of sending a list.
 func (r *Recorder) ListAccepted(confirmed bool) {
 	r.mu.Lock()
 	r.refusedList = nil
@@ -105,15 +106,15 @@ func (r *Recorder) ListAccepted(confirmed bool) {
 	}
 }
 
-// ListRefused implements [grpcapi.ListEvents].
+// ListRefused is called with the error of a full list that was refused.
 func (r *Recorder) ListRefused(why error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.refusedList = why
 }
 
-// BulkRemoved implements [grpcapi.ListEvents]. It ignores a worker that drains, which is
-// meant to end its machines.
+// BulkRemoved is called after one call ended most of the worker's machines. `by` describes
+// the caller. It ignores a worker that drains, which is meant to end its machines.
 func (r *Recorder) BulkRemoved(by string, loss ledger.BulkRemoval) {
 	drains := func(w table.Worker) bool { return w.Worker == r.cfg.Self.Worker && w.Draining() }
 	if slices.ContainsFunc(r.cfg.Index.Workers(), drains) {

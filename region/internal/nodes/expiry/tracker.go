@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -76,14 +77,10 @@ func (t *Tracker) Run(ctx context.Context) error {
 }
 
 func repeat(ctx context.Context, interval time.Duration, do func(context.Context)) error {
-	for {
-		select {
-		case <-beat.Next(interval):
-			do(ctx)
-		case <-ctx.Done():
-			return nil
-		}
+	for backoff.Wait(ctx, beat.Until(interval)) == nil {
+		do(ctx)
 	}
+	return nil
 }
 
 // PeerChanged is called by the mesh when a peer connects, disconnects or changes its state.

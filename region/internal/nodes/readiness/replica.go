@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -24,13 +25,7 @@ type Replica struct {
 	Index   interface{ CatchUp(context.Context) error }          // waits until the index shows all that Store has
 	Peers   func() []mesh.Peer                                   // returns the peers that membership knows
 	Survey  func(context.Context, []record.Node) []runner.Report // see [peer.Client.Survey]
-	Expiry  Expiry
-}
-
-// Expiry tells which short-lived hosts have expired. See package region/internal/nodes/expiry.
-type Expiry interface {
-	Expired(record.Node) bool
-	IsLast() bool
+	Expiry  *expiry.Tracker
 }
 
 // Known returns the nodes that count for readiness: those of All that have not expired.

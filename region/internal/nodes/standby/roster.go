@@ -7,16 +7,10 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
-	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/readiness"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
-
-// Readiness tells which nodes have caught up with the region.
-type Readiness interface {
-	IsFit() bool
-	FitGateways() []record.Node
-}
 
 // Roster combines the workers' rows with the membership. Set all exported fields before the first
 // call. Safe for concurrent use.
@@ -24,7 +18,7 @@ type Roster struct {
 	Self      fleet.Worker
 	Workers   func() []table.Worker // returns the rows of fleet_workers
 	Peers     func() []mesh.Peer    // returns the peers that membership knows
-	Readiness Readiness
+	Readiness *readiness.Monitor
 
 	mu        sync.Mutex
 	downSince map[fleet.Worker]time.Time // of the nodes that were down at the last call

@@ -3,9 +3,10 @@
 package own
 
 import (
-	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
 // Host is this host's addresses. The zero value is ready. It reads the network interfaces once,
@@ -31,20 +32,8 @@ func (h *Host) has(text string) bool {
 		return true
 	}
 	if !h.read {
-		h.addresses = interfaceAddresses()
+		h.addresses = network.OwnIPs()
 		h.read = true
 	}
 	return slices.Contains(h.addresses, address)
-}
-
-// interfaceAddresses returns none if the system refuses to list them. Machines then count as
-// remote, so a reboot leaves them published.
-func interfaceAddresses() (addresses []netip.Addr) {
-	all, _ := net.InterfaceAddrs()
-	for _, a := range all {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-			addresses = append(addresses, prefix.Addr().Unmap())
-		}
-	}
-	return addresses
 }
