@@ -43,8 +43,7 @@ func addDatesFlag(c *cobra.Command, im *fileimport.Importer) {
 }
 
 func importCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "import", Short: "Import rows from a file into tables of a region node", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	c := &cobra.Command{Use: "import", Short: "Import rows from a file into tables of a region node"}
 	c.AddCommand(importSQLite(e), importCorrosion(e), importCSV(e), importNDJSON(e))
 	return c
 }

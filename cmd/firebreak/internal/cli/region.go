@@ -18,8 +18,7 @@ import (
 )
 
 func regionCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "region", Short: "Add, remove, drain and restore regions", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	c := &cobra.Command{Use: "region", Short: "Add, remove, drain and restore regions"}
 	c.AddCommand(regionListCommand(e), regionAddCommand(e), regionRemoveCommand(e), regionReleaseCommand(e),
 		regionDrainCommand(e, false), regionDrainCommand(e, true), regionSetCommand(e),
 		regionRestoreCommand(e), regionReseedCommand(e), regionStartOverCommand(e))

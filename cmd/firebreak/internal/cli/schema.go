@@ -17,14 +17,13 @@ import (
 )
 
 func schemaCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "schema", Short: "Check and apply schema files, and compare the schema of nodes", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "schema", Short: "Check and apply schema files, and compare the schema of nodes",
 		Long: `Check and apply schema files, and compare the schema of nodes. A schema is a
 directory of *.sql files that define your own tables. Apply it on one node of a
 region; the other nodes follow. A node also loads the files that its
 configuration key "schema" names, when it starts and when they change.
 
-docs/guides/schema.md describes renaming, dropping and rollouts.`,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+docs/guides/schema.md describes renaming, dropping and rollouts.`}
 	c.AddCommand(schemaPlanCommand(e), schemaApplyCommand(e), schemaStatusCommand(e), schemaHistoryCommand(e),
 		schemaLintCommand(e))
 	return c
