@@ -167,7 +167,7 @@ type Result struct {
 	Failure  string   // empty if it has passed
 	Died     bool     // with Failure: the proxy has crashed, although the catalog's process has not
 	Untested []string // apps that the proxy does not load
-	Refused  []Topic  // the proxy works only because it keeps back a row of these; the empty region stands for all
+	Refused  []Topic  // the proxy works only because it keeps back a row of these; without a region, it still waits for the app
 }
 
 // Finish takes the result of the running check.
@@ -226,11 +226,13 @@ func (t *Trials) repeat() {
 func (t *Trials) judge(e *entry, r Result) {
 	topic := e.row.Topic
 	switch {
-	case r.Failure != "" || slices.Contains(r.Refused, topic) || slices.Contains(r.Refused, Topic{App: topic.App}):
+	case r.Failure != "" || slices.Contains(r.Refused, topic):
 		e.passed = false
 	case !t.cfg.Catalog.Uses(topic):
 		t.putAside(e)
 		return
+	case slices.Contains(r.Refused, Topic{App: topic.App}):
+		e.passed = false
 	case slices.Contains(r.Untested, topic.App):
 		t.untested[topic] = true
 		t.End(e.row)

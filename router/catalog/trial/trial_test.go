@@ -295,6 +295,17 @@ func TestARowThatNoPoolHasIsTriedAtTheFirstSpill(t *testing.T) {
 	}
 }
 
+func TestAProxyDoesNotWaitForAnAppThatItsCatalogHides(t *testing.T) {
+	p := newProxy(t)
+	p.isHealthyAtHome = true
+	p.publish("web", "v1")
+	router := p.ask("web")
+	p.run(time.Minute, func(*proxy) *trial.Result { return &trial.Result{Refused: []trial.Topic{{App: "web"}}} })
+	if got := answerOf(router); got != "untested" {
+		t.Errorf("its answer is %s", got)
+	}
+}
+
 func TestAReleaseTriesAWithheldRowAgain(t *testing.T) {
 	p := newProxy(t)
 	p.publish("web", "bad")
