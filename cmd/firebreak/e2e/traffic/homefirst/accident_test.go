@@ -244,36 +244,40 @@ func wrongProtocol(w *world) effect {
 // churn first changes web, which must not reload b's proxies. Then it also changes an app that runs
 // only in a, which must not delay b's deploys.
 func churn(w *world) effect {
-	w.keepMoving("web")
+	w.keepMoving("web", closed)
 	return func() string {
 		if w.long {
 			harness.Check(w.t, w.reloadsOnlyControl(3))
 		} else { // on a busy machine, earlier changes may still arrive
 			harness.Await(w.t, "b's proxies do not reload", func() error { return w.reloadsOnlyControl(1) })
 		}
-		w.awaitListed(w.keepMoving("job"))
+		w.keepMoving("job", closed+1000)
 		return "without a home: web's churn reloads nginx"
 	}
 }
 
-// keepMoving gives a machine in a another port ten times a second, and returns its first row.
-func (w *world) keepMoving(app string) *regionv1.Machine {
+// keepMoving gives a machine in a another of 1,000 ports ten times a second. The machines take turns, because
+// a row that changes again before a canary has survived it stays in its region.
+func (w *world) keepMoving(app string, firstPort uint32) {
+	const machines = 100
 	h := w.a[0]
-	first := newRow(app, h.IP, closed)
-	w.publish(h, first)
-	row := newRow(app, h.IP, closed)
-	row.Id = first.Id
+	var rows []*regionv1.Machine
+	for i := range uint32(machines) {
+		rows = append(rows, newRow(app, h.IP, firstPort+i))
+	}
+	w.publish(h, rows...)
+	w.awaitListed(rows[machines-1])
 	var moving sync.WaitGroup
 	w.t.Cleanup(moving.Wait)
 	moving.Go(func() {
-		for i := uint32(1); backoff.Wait(w.t.Context(), 100*time.Millisecond) == nil; i++ {
-			row.Services[0].Port = closed + i%2000
+		for i := uint32(machines); backoff.Wait(w.t.Context(), 100*time.Millisecond) == nil; i++ {
+			row := rows[i%machines]
+			row.Services[0].Port = firstPort + i%1000
 			if err := h.update(row); err != nil {
 				w.t.Error(err)
 			}
 		}
 	})
-	return first
 }
 
 // reloadsOnlyControl waits for n reloads of the control, and fails if b's edge wrote a file meanwhile.
