@@ -144,8 +144,6 @@ image: package ## On Debian, also build this machine's container image in dist/,
 	deploy/package/image dist/firebreak-*.tar.gz
 	cd dist && sha256sum firebreak* >SHA256SUMS
 
-# Go 1.26 has known vulnerabilities in code that the program calls.
-release vulncheck test-release: export GOTOOLCHAIN := go1.27.3
 .PHONY: release vulncheck
 release: cross-compiler vulncheck build $(TOOLS)/nfpm ## On Debian, build the packages and images for amd64 and arm64 in dist/release/, with the C library's source
 	deploy/package/release $(TOOLS)/nfpm '$(LDFLAGS)'
@@ -217,16 +215,12 @@ generate-check:
 	@cd proto && find . -type f ! -name checksums | LC_ALL=C sort | xargs sha256sum | cmp -s - checksums || \
 	  { echo "files in proto/ have changed since the code was last generated: run make generate" >&2; exit 1; }
 
-# The race detector of Go 1.26 can crash when two threads fire timers of one synctest bubble
-# (go.dev/issue/78156). One processor would avoid the crash, but it hides races. So the go command
-# downloads a release that has the fix.
-RACE_TOOLCHAIN := GOTOOLCHAIN=go1.27.3
 .PHONY: race race-build
 race: $(TOOLS)/gotestsum ## As root, after make deps, run the short tests of concurrent packages under the race detector (ONLY=folder)
-	$(RACE_TOOLCHAIN) .ci/gotest 'make race' "$$(.ci/concurrent)" -tags integration -race -short -p 4 -timeout 20m
+	.ci/gotest 'make race' "$$(.ci/concurrent)" -tags integration -race -short -p 4 -timeout 20m
 # Compiles these tests into the build cache, and neither links nor runs them.
 race-build:
-	$(RACE_TOOLCHAIN) $(GO) list -tags integration -race -test -export $$(.ci/concurrent) >/dev/null
+	$(GO) list -tags integration -race -test -export $$(.ci/concurrent) >/dev/null
 
 # To replay one seed: make sim SEED=157 (and SIM='-nodes 128 …' as the failure says).
 SIMULATE := bin/lab sim
@@ -257,7 +251,7 @@ sim-churn: ## Simulate 25,000 hosts that pass through a region of 50, and check 
 
 .PHONY: sim-equal
 sim-equal: lab ## Check that the simulator is deterministic on one CPU, on two, and under the race detector
-	@lab='$(SIMULATE) -once' race='$(RACE_TOOLCHAIN) $(GO) test -race -vet=off -count=1 -timeout 0 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
+	@lab='$(SIMULATE) -once' race='$(GO) test -race -vet=off -count=1 -timeout 0 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
 	for how in "GOMAXPROCS=1 $$lab" "GOMAXPROCS=2 $$lab" "GOMAXPROCS=2 $$race"; do \
 	  out=$$(env $$how -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
 	  got=$$(grep -oE '[0-9]+ events|traces [0-9a-f]+' <<< "$$out" | xargs); \

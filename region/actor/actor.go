@@ -13,8 +13,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )

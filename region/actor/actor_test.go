@@ -2,8 +2,7 @@ package actor_test
 
 import (
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/region/actor"
@@ -24,7 +23,7 @@ func TestIDTellsItsNodeAndBoot(t *testing.T) {
 		if id.Boot() != w.Boot || !id.IsOf(w.Node) || id.IsOf(w.Node+"x") {
 			t.Errorf("%v: boot %d, of its node %v", w, id.Boot(), id.IsOf(w.Node))
 		}
-		if u, err := uuid.Parse(id.String()); err != nil || u.Version() != 4 || u.Variant() != uuid.RFC4122 {
+		if u, err := uuid.Parse(id.String()); err != nil || u[6]>>4 != 4 || u[8]>>6 != 0b10 { // version and variant
 			t.Errorf("%v is no UUID as others are: %v", id, err)
 		}
 		for _, text := range []string{id.String() + ":7", uuid.UUID(id).String() + ":7"} {
@@ -33,7 +32,7 @@ func TestIDTellsItsNodeAndBoot(t *testing.T) {
 			}
 		}
 	}
-	for _, text := range []string{"", "x:1", uuid.NewString(), uuid.NewString() + ":0", uuid.NewString() + ":-1", uuid.NewString() + ":1:2"} {
+	for _, text := range []string{"", "x:1", uuid.New().String(), uuid.New().String() + ":0", uuid.New().String() + ":-1", uuid.New().String() + ":1:2"} {
 		if got, err := actor.ParseWrite(text); err == nil {
 			t.Errorf("%q is taken as %v", text, got)
 		}

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -228,10 +228,11 @@ func (j *journal) close() error {
 func (j *journal) list() (all []savedWatch, err error) {
 	err = j.view(func(tx *bolt.Tx) error {
 		return tx.Bucket(bucketWatches).ForEachBucket(func(k []byte) error {
-			id, err := uuid.FromBytes(k)
-			if err != nil {
-				return err
+			var id uuid.UUID
+			if len(k) != len(id) {
+				return errDamaged
 			}
+			copy(id[:], k)
 			b := tx.Bucket(bucketWatches).Bucket(k)
 			var d definition
 			if err := json.Unmarshal(b.Get(keyDefinition), &d); err != nil {

@@ -14,8 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"

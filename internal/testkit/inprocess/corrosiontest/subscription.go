@@ -10,8 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
@@ -52,7 +51,7 @@ func (a *Agent) subscribe(sql string) (*subscription, error) {
 	if key == nil {
 		return nil, fmt.Errorf("table not found in schema: %s", parts[2])
 	}
-	s := &subscription{id: uuid.NewString(), table: parts[2], list: parts[1], rows: map[string]row{}}
+	s := &subscription{id: uuid.New().String(), table: parts[2], list: parts[1], rows: map[string]row{}}
 	s.sql = fmt.Sprintf("SELECT %s, %s FROM %s WHERE (%s)", keySQL("", key), parts[1], s.table, cmp.Or(parts[3], "1"))
 	columns, rows, err := a.run(s.sql)
 	if err != nil {

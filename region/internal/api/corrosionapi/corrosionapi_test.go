@@ -6,8 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/region/actor"
@@ -210,7 +209,7 @@ func TestReadBarrier(t *testing.T) {
 	for query, want := range map[string]int{
 		"?after=" + mine + ":2":                   200,
 		"?after=" + far + ":1&after_timeout=0.01": 504,
-		"?after=" + uuid.NewString() + ":1":       404,
+		"?after=" + uuid.New().String() + ":1":    404,
 		"?after=" + mine:                          400,
 		"?after=" + mine + ":0":                   400,
 		"?after=" + mine + ":1&after_timeout=x":   400,

@@ -9,8 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
@@ -222,7 +221,7 @@ func (h *Handler) updates(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer u.Close()
-	w.Header().Set("Corro-Query-Id", uuid.NewString())
+	w.Header().Set("Corro-Query-Id", uuid.New().String())
 	out := newStream(w, h.Stall)
 	out.begin()
 	out.flush()

@@ -11,8 +11,7 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/firebreak-dev/firebreak/region/internal/api/corrosionapi"
 )
@@ -69,7 +68,7 @@ func TestUnknownSubscriptionsAreNotFound(t *testing.T) {
 	}{
 		{"GET", "/v1/subscriptions/" + id + "?from=1000", "", 404, "no such change"},
 		{"GET", "/v1/subscriptions/" + id + "?from=x", "", 400, "not a valid change id"},
-		{"GET", "/v1/subscriptions/" + uuid.NewString(), "", 404, "could not find subscription with id"},
+		{"GET", "/v1/subscriptions/" + uuid.New().String(), "", 404, "could not find subscription with id"},
 		{"POST", "/v1/subscriptions?from=1", `"SELECT id FROM machines WHERE port = 12345"`, 400, "no existing subscription found"},
 		{"POST", "/v1/subscriptions", `"DELETE FROM machines"`, 400, "only a SELECT"},
 		{"POST", "/v1/subscriptions", `"SELECT * FROM nosuch"`, 400, "no such table: nosuch"},

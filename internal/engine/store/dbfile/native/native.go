@@ -6,7 +6,7 @@
 package native
 
 /*
-#cgo CFLAGS: -std=gnu99 -O2
+#cgo CFLAGS: -std=gnu2x -O2
 #cgo LDFLAGS: -lm
 #cgo darwin LDFLAGS: -Wl,-undefined,dynamic_lookup
 #include <stdlib.h>

@@ -6,8 +6,8 @@ import (
 	"math/big"
 	"strconv"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -70,7 +70,7 @@ func (c Cast) restrict(v record.Value) (record.Value, error) {
 		return record.Int(int64(v.Real)), nil
 	case c.Type == JSON && !json.Valid([]byte(v.Data)):
 		return v, sqlstate.BadText.Errorf("%.40q is not valid JSON", v.Data)
-	case c.Type == pgtype.UUIDOID && uuid.Validate(v.Data) != nil:
+	case c.Type == pgtype.UUIDOID && !isUUID(v.Data):
 		return v, sqlstate.BadText.Errorf("%.40q is not a valid UUID", v.Data)
 	case c.Sized && c.Type == Numeric && v.Type == record.Real:
 		// Round the decimal digits. In binary, 2.675 is a little less than that.
@@ -83,4 +83,9 @@ func (c Cast) restrict(v record.Value) (record.Value, error) {
 		}
 	}
 	return v, nil
+}
+
+func isUUID(text string) bool {
+	_, err := uuid.Parse(text)
+	return err == nil
 }
