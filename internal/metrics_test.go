@@ -18,7 +18,7 @@ func TestMetricsKeepTheirNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range strings.Fields(string(names)) {
+	for name := range strings.FieldsSeq(string(names)) {
 		if !strings.Contains(string(page), "`"+name+"`") {
 			t.Errorf("metric %s is gone: without a cause it reports 0", name)
 		}

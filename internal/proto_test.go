@@ -19,7 +19,7 @@ func TestProtoFilesMakeModulesForPython(t *testing.T) {
 			return err
 		}
 		found++
-		for _, part := range strings.Split(strings.TrimSuffix(path, ".proto"), "/") {
+		for part := range strings.SplitSeq(strings.TrimSuffix(path, ".proto"), "/") {
 			if slices.Contains(keywords, part) {
 				t.Errorf("proto/%s: %s is a keyword of Python", path, part)
 			}

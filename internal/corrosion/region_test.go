@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
@@ -110,12 +109,12 @@ func TestCompareCountsOnlyNodesAndRecordsThatCanHideAWrite(t *testing.T) {
 	m.client = node
 	m.admin = node
 
-	node.peer = &regionpb.Member{Node: "w2", State: "expired", CaughtUp: proto.Bool(false)}
+	node.peer = &regionpb.Member{Node: "w2", State: "expired", CaughtUp: new(false)}
 	m.compare().ends(0, "only expired hosts have: w2")
 
-	node.peer = &regionpb.Member{Node: "w2", State: "alive", Connected: true, CaughtUp: proto.Bool(false)}
+	node.peer = &regionpb.Member{Node: "w2", State: "alive", Connected: true, CaughtUp: new(false)}
 	m.compare().ends(1, "its writes have not reached w1 yet: raise --grace")
-	m.compare(grace(time.Minute, func() { node.peer.CaughtUp = proto.Bool(true) })).ends(0)
+	m.compare(grace(time.Minute, func() { node.peer.CaughtUp = new(true) })).ends(0)
 
 	node.withheld.Table = "hosts"
 	m.compare().ends(1, "1 records that it cannot apply")

@@ -229,7 +229,7 @@ func own(t *testing.T, word []string, number func(string) int) report.GlobalRows
 	in.Region = &rec
 	for _, w := range word[2:] {
 		if list, ok := strings.CutPrefix(w, "confirmed="); ok {
-			for _, n := range strings.Split(list, ",") {
+			for n := range strings.SplitSeq(list, ",") {
 				in.Confirmed = append(in.Confirmed, fleet.Worker(n))
 			}
 			continue

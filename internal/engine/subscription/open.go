@@ -152,8 +152,7 @@ func (e *Engine) activate(ctx context.Context, w *Watch) error {
 		var err error
 		if p, err = e.newPlan(ctx, w.sql, w.args); err != nil {
 			w.Release()
-			var r *RefusedError
-			if errors.As(err, &r) {
+			if _, ok := errors.AsType[*RefusedError](err); ok {
 				e.forget(w) // the schema has changed
 				return fmt.Errorf("%w: %w", ErrUnknown, err)
 			}

@@ -22,8 +22,7 @@ func unmarshal(raw []byte, m proto.Message) error {
 		return nil
 	}
 	var any json.RawMessage
-	var syntax *json.SyntaxError
-	if errors.As(json.Unmarshal(raw, &any), &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(raw, &any)); ok {
 		return fmt.Errorf("%w at byte %d", syntax, syntax.Offset)
 	}
 	var p plainJSON

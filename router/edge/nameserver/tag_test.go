@@ -39,7 +39,7 @@ func TestNamesWithATagHaveOnlyItsMachinesWithTheirWeights(t *testing.T) {
 		{"blue.web", dns.TypeA, "NXDOMAIN"},
 	} {
 		var got []string
-		for _, word := range strings.Fields(f.ask(c.name, c.qtype)) {
+		for word := range strings.FieldsSeq(f.ask(c.name, c.qtype)) {
 			if !strings.HasSuffix(word, ".") {
 				got = append(got, word)
 			}

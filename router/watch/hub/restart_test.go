@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -235,9 +236,8 @@ func (h *restartHistory) stepEdge() {
 			h.check(h.client.Handle(survival(msg)))
 		}
 	}
-	for name, app := range h.edge.Ready() { // in any order
-		h.shown[name] = app
-	}
+	// in any order
+	maps.Copy(h.shown, h.edge.Ready())
 }
 
 func (h *restartHistory) check(err error) {

@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -36,9 +37,7 @@ func (p *proxy) view(app string) string {
 			p.core.Step(m, p.router.now.Time())
 		}
 	}
-	for name, a := range p.core.Ready() {
-		p.apps[name] = a
-	}
+	maps.Copy(p.apps, p.core.Ready())
 	switch a := p.apps[app]; {
 	case a == nil || !a.Whole:
 		return "waits"

@@ -63,7 +63,7 @@ func jsonKeys(types ...reflect.Type) (keys []string) {
 func TestHelpFitsIn80Columns(t *testing.T) {
 	dev := Command("test")
 	for _, cmd := range append(dev.Commands(), dev) {
-		for _, line := range strings.Split(cmd.Long, "\n") {
+		for line := range strings.SplitSeq(cmd.Long, "\n") {
 			if utf8.RuneCountInString(line) > 80 {
 				t.Errorf("%s: line is too long: %s", cmd.Name(), line)
 			}

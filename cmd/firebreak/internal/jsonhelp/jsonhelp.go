@@ -75,7 +75,7 @@ func layOut(line string) []string {
 
 // wrap breaks a text into lines that begin with indent.
 func wrap(text, indent string) (lines []string) {
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if last := len(lines) - 1; last >= 0 && utf8.RuneCountInString(lines[last]+" "+word) <= width {
 			lines[last] += " " + word
 		} else {

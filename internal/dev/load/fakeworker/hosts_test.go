@@ -219,7 +219,7 @@ func TestJudgeFindsTheOldestStartOrStopThatACatalogLacks(t *testing.T) {
 			"runs stops":         {Live: 1, Deleted: 1, Returned: 1, Age: 2 * time.Second},
 		} {
 			var endpoints []catalog.Endpoint
-			for _, id := range strings.Fields(shown) {
+			for id := range strings.FieldsSeq(shown) {
 				endpoints = append(endpoints, catalog.Endpoint{Region: "iad", Worker: "w1", Machine: id, App: "web"})
 			}
 			if got := h.Judge("web", endpoints, time.Now()); got != want {

@@ -85,7 +85,7 @@ func ParseColumns(s string) (Columns, error) {
 	fields := map[string]*string{"id": &c.ID, "app": &c.App, "create": &c.Create, "delete": &c.Delete}
 	seen := map[string]bool{}
 	var errs []error
-	for _, part := range strings.Split(s, ",") {
+	for part := range strings.SplitSeq(s, ",") {
 		name, column, ok := strings.Cut(part, "=")
 		field := fields[name]
 		switch {

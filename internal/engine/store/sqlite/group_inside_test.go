@@ -57,7 +57,7 @@ func lockAheadOfTender(db *DB) {
 // still tries to get it would be first.
 func asleep(in string) (n int) {
 	buf := make([]byte, 1<<20)
-	for _, stack := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
+	for stack := range strings.SplitSeq(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
 		if state, _, _ := strings.Cut(stack, "\n"); strings.Contains(state, "[sync.Mutex.Lock") && strings.Contains(stack, in) {
 			n++
 		}

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -25,9 +26,7 @@ func keptOf(t *testing.T, db *DB) (kept map[string]*dbfile.UserStatement) {
 	t.Helper()
 	if err := db.writer.locked(func() error {
 		kept = map[string]*dbfile.UserStatement{}
-		for sql, s := range db.writer.c.Users.Stmts {
-			kept[sql] = s
-		}
+		maps.Copy(kept, db.writer.c.Users.Stmts)
 		return nil
 	}); err != nil {
 		t.Fatal(err)

@@ -318,8 +318,7 @@ func TestInterruptedStatementLeavesOthersAlone(t *testing.T) {
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{})
 	endless := statements("INSERT INTO scratch (id) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n")
 	_, _, err := db.Exec(t.Context(), sqlite.Request{Statements: endless, Timeout: 100 * time.Millisecond})
-	var limit *sqlite.LimitError
-	if !errors.As(err, &limit) {
+	if _, ok := errors.AsType[*sqlite.LimitError](err); !ok {
 		t.Errorf("endless statement: %v", err)
 	}
 	put(t, db, machine("w1", "m", "web"))

@@ -102,7 +102,7 @@ func (i Image) layer() ([]byte, error) {
 	}
 	a := newArchive()
 	a.add(tar.Header{Typeflag: tar.TypeDir, Name: "tmp", Mode: 0o1777}, nil)
-	for _, applet := range strings.Fields(applets) {
+	for applet := range strings.FieldsSeq(applets) {
 		a.add(tar.Header{Typeflag: tar.TypeSymlink, Name: "bin/" + applet, Linkname: "/usr/bin/busybox"}, nil)
 	}
 	for _, dir := range i.Dirs {

@@ -26,7 +26,7 @@ func (h *Handler) waitAfter(w http.ResponseWriter, r *http.Request) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	for _, text := range r.URL.Query()["after"] {
-		for _, one := range strings.Split(text, ",") {
+		for one := range strings.SplitSeq(text, ",") {
 			if status, err := h.waitForWrite(ctx, strings.TrimSpace(one)); err != nil {
 				writeError(w, status, err)
 				return false

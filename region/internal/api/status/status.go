@@ -90,7 +90,7 @@ func (s *Service) withMembers(ctx context.Context, catchUp bool) (*regionv1.Stat
 	out, err := s.own(ctx, true)
 	for _, m := range out.GetMembers() {
 		answer := progress.Of(record.Node(m.GetNode()))
-		m.CaughtUp = proto.Bool(answer.CaughtUp && answer.Fit)
+		m.CaughtUp = new(answer.CaughtUp && answer.Fit)
 	}
 	return out, err
 }
@@ -130,10 +130,10 @@ func (s *Service) own(ctx context.Context, withMembers bool) (*regionv1.StatusRe
 		out.Members = s.cfg.Members(ctx)
 		out.ShortApps, out.ShortAppCount = s.cfg.ShortApps()
 		out.HasUserTables = slices.ContainsFunc(db.Tables(), table.IsUsers)
-		out.OldestSharedBoot = proto.Uint64(oldestBoot(db.Received().Shared))
+		out.OldestSharedBoot = new(oldestBoot(db.Received().Shared))
 	}
 	out.Machines, out.Contested, out.Changes = uint64(index.Claims()), uint64(index.Contested()), s.changes.Load()
-	out.OwnMachines = proto.Uint64(uint64(index.ClaimsOf(fleet.Worker(out.Node))))
+	out.OwnMachines = new(uint64(index.ClaimsOf(fleet.Worker(out.Node))))
 	for _, w := range index.Workers() {
 		if w.Draining() {
 			out.Draining = append(out.Draining, string(w.Worker))

@@ -296,7 +296,7 @@ func TestOneCauseIsOneAlert(t *testing.T) {
 	} {
 		fmt.Fprintf(&text, "- name: %s\n  interval: 1m\n  input_series:\n%s  promql_expr_test:\n", tt.name, fleetOf(tt.gone))
 		text.WriteString("  - expr: 'count by (alertname, region, node) (label_replace(ALERTS{alertstate=\"firing\"}, \"region\", \"\", \"node\", \".+\"))'\n    eval_time: 30m\n    exp_samples:\n")
-		for _, one := range strings.Split(tt.alerts, ", ") {
+		for one := range strings.SplitSeq(tt.alerts, ", ") {
 			alert, of, _ := strings.Cut(one, " ")
 			switch {
 			case one == "":

@@ -87,7 +87,7 @@ func (w *world) compose(h worker, r release, command string) {
 // awaitContainers waits until each container of a host has answered through its region's proxy.
 func (w *world) awaitContainers(h worker) {
 	containers := run(w.t, h.Host, "docker ps --all --format '{{.ID}}:{{.Image}}'")
-	for _, container := range strings.Fields(containers) {
+	for container := range strings.FieldsSeq(containers) {
 		id, image, _ := strings.Cut(container, ":")
 		app, _, _ := strings.Cut(image, ":")
 		poll.Until(w.t, image+" on "+h.Name+" gets requests", func() error {

@@ -151,7 +151,7 @@ func (w *world) deleteOwn(objects ...string) {
 	old := strings.Fields(uids())
 	w.kubectl(append([]string{"-n", "firebreak", "delete", "--wait=false"}, objects...)...)
 	harness.AwaitCommands(w.t, fmt.Sprint(len(old), " objects are gone"), func() error {
-		for _, uid := range strings.Fields(uids()) {
+		for uid := range strings.FieldsSeq(uids()) {
 			if slices.Contains(old, uid) {
 				return fmt.Errorf("%s is left", uid)
 			}

@@ -55,9 +55,9 @@ obj_description col_description shobj_description pg_get_partkeydef pg_get_seria
 var functions = sync.OnceValue(func() map[string]pgselect.Function {
 	functions := map[string]pgselect.Function{}
 	for _, m := range regexp.MustCompile(`(?m)^(.*?)\((.*?)\) ?(\S*) = (.*)$`).FindAllStringSubmatch(definitions, -1) {
-		for _, name := range strings.Fields(m[1]) {
+		for name := range strings.FieldsSeq(m[1]) {
 			f := pgselect.Function{Result: pgselect.Kind(m[3]), SQL: strings.ReplaceAll(m[4], "%", name)}
-			for _, kind := range strings.Fields(strings.ReplaceAll(m[2], ",", "")) {
+			for kind := range strings.FieldsSeq(strings.ReplaceAll(m[2], ",", "")) {
 				f.Takes = append(f.Takes, pgselect.Kind(kind))
 			}
 			functions[name] = f

@@ -24,7 +24,7 @@ var views = sync.OnceValue(func() map[string]string {
 		name, sql, _ := strings.Cut(view, " AS")
 		views[name] = sql
 	}
-	for _, name := range strings.Fields(empty) {
+	for name := range strings.FieldsSeq(empty) {
 		views[name] = ""
 	}
 	return views
@@ -66,7 +66,7 @@ func (c *catalog) Relation(schema, name string) (pgselect.Relation, bool) {
 	}
 	c.needed[name] = true
 	r := pgselect.Relation{SQL: name}
-	for _, column := range strings.Fields(bases[name]) {
+	for column := range strings.FieldsSeq(bases[name]) {
 		name, kind, _ := strings.Cut(column, ":")
 		r.Columns = append(r.Columns, pgselect.Expr{Name: name, Kind: pgselect.Kind(kind)})
 	}
