@@ -5,16 +5,16 @@
 #include <string.h>
 
 // A transaction adds frames to the end of the log, each a header and a page:
-// SQLite writes the two with a call of the system each. Here they gather, and
-// go to the system together: when the page of the commit has come, when there
-// is no more room, and before anything else is done with the file. So after the
-// last write of a transaction nothing of it is here, as SQLite expects before
-// it tells others of it.
+// SQLite writes the page and then the header, with a system call each. Here they
+// gather, and go to the system together: when the header of the commit has come,
+// when there is no more room, and before anything else is done with the file. So
+// after the last write of a transaction nothing of it is here, as SQLite expects
+// before it tells others of it. A frame's checksum reveals a write that was cut off.
 //
 // Only what adds to the log gathers. Frames that SQLite writes again, in the
 // transaction that they are of, are below the end and pass at once.
 
-enum { OPEN_LOG = 0x80000, LOG_HEADER = 32, FRAME_HEADER = 24 };
+enum { OPEN_LOG = 0x80000, LOG_HEADER = 32, FRAME_HEADER = 24, MIN_PAGE = 512 };
 
 // ROOM is as much as SQLite writes at once: of more it writes a part and takes
 // the disk for full.
@@ -35,8 +35,7 @@ typedef struct gathering {
 	unsigned char *room;
 	long long at, end; // of what is gathered; of the log
 	int n;             // gathered
-	int head;          // the last of it is a header
-	int commit;        // and that is of a commit
+	int last;          // size of its last frame while that lacks its header; otherwise zero
 } gathering;
 
 static sqlite3_file *beneath(sqlite3_file *f) { return (sqlite3_file *)((gathering *)f + 1); }
@@ -50,33 +49,42 @@ static int pass(gathering *g, const void *p, int n, long long at) {
 // undoes the transaction, and writes at its place again.
 static int flush(gathering *g) {
 	int n = g->n;
-	g->n = g->head = g->commit = 0;
+	g->n = g->last = 0;
 	return n ? pass(g, g->room, n, g->at) : 0;
 }
 
-static void gather(gathering *g, const void *p, int n) {
-	memcpy(g->room + g->n, p, (size_t)n);
-	g->n += n;
-	g->end += n;
+// gather adds a frame whose header is still to come.
+static void gather(gathering *g, const void *page, int n) {
+	memset(g->room + g->n, 0, FRAME_HEADER);
+	memcpy(g->room + g->n + FRAME_HEADER, page, (size_t)n);
+	g->last = FRAME_HEADER + n;
+	g->n += g->last;
+	g->end += g->last;
+}
+
+// complete fills in the header of the last frame.
+static int complete(gathering *g, const char *header) {
+	memcpy(g->room + g->n - g->last, header, FRAME_HEADER);
+	g->last = 0;
+	int commits = memcmp(header + 4, "\0\0\0\0", 4) != 0; // the size of the database after it
+	return commits ? flush(g) : 0;
 }
 
 static int l_write(sqlite3_file *f, const void *p, int n, long long at) {
 	gathering *g = (gathering *)f;
-	int adds = g->n && at == g->at + g->n && n <= ROOM - g->n, rc;
-	if (adds && g->head) {
+	if (g->last && n == FRAME_HEADER && at == g->end - g->last) return complete(g, p);
+	long long frame = at - FRAME_HEADER;
+	int is_page = n >= MIN_PAGE && FRAME_HEADER + n <= ROOM && frame >= LOG_HEADER;
+	int adds = is_page && frame >= g->end && g->room;
+	int fits = adds && !g->last && frame == g->end && FRAME_HEADER + n <= ROOM - g->n;
+	int rc;
+	if (!fits && (rc = flush(g))) return rc;
+	if (adds) {
+		if (!g->n) g->at = g->end = frame;
 		gather(g, p, n);
-		g->head = 0;
-		return g->commit ? flush(g) : 0;
-	}
-	if (!adds && (rc = flush(g))) return rc;
-	if (n == FRAME_HEADER && at >= LOG_HEADER && at >= g->end && g->room) {
-		if (!g->n) g->at = g->end = at;
-		gather(g, p, n);
-		g->head = 1;
-		g->commit = memcmp((const char *)p + 4, "\0\0\0\0", 4) != 0; // the size of the database after it
 		return 0;
 	}
-	if ((rc = flush(g)) || (rc = pass(g, p, n, at))) return rc;
+	if ((rc = pass(g, p, n, at))) return rc;
 	if (at == 0 || at + n > g->end) g->end = at + n; // at 0 the log begins anew
 	return 0;
 }

@@ -21,6 +21,7 @@ const fewerRows = "select fewer columns, add a WHERE, or check that each JOIN ha
 
 var (
 	errMemory = &LimitError{fmt.Sprintf("the statement is over the limit of %d MiB of memory", largeMemory>>20), fewerRows}
+	errValue  = &LimitError{fmt.Sprintf("a value is too big for the statement's limit of %d MiB of memory", largeMemory>>20), fewerRows}
 	errSorted = &LimitError{fmt.Sprintf("the statement is over the limit of %d MiB of temporary space", maxSorted>>20), fewerRows}
 )
 
@@ -51,9 +52,12 @@ func withDatabase(ctx context.Context, tables []Table, describe bool, memory int
 			err = use(ctx, db)
 		}
 	})
+	failed, _ := errors.AsType[sqlite3.Error](err)
 	switch {
 	case over:
 		return errMemory
+	case failed.Code == sqlite3.ErrTooBig:
+		return errValue
 	case temp.Over():
 		return errSorted
 	case err != nil && ctx.Err() != nil:
