@@ -41,6 +41,7 @@ type checkpointer struct {
 	giveUpStorage chan struct{}  // closed when nothing should wait for the storage any more
 
 	logCopied chan struct{} // signals that the WAL was copied; size 1: one signal is enough
+	hasBase   bool          // ensureBase has succeeded; owned by copyLog
 	markedAt  time.Time     // when complete.json was last written; owned by send
 	checkedAt time.Time     // when repair last found or left the chain intact; owned by send
 
@@ -137,7 +138,7 @@ func (c *checkpointer) copyLog(ctx context.Context) error {
 		start := time.Now()
 		err := c.checkDiskSpace()
 		if err == nil {
-			err = c.db.Sync(ctx)
+			err = c.stageLog(ctx)
 		}
 		if err == nil {
 			c.mu.Lock()

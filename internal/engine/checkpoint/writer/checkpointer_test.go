@@ -47,7 +47,7 @@ func start(t *testing.T) *checkpointer {
 // copy copies everything up to the end of the WAL.
 func (c *checkpointer) copy(t *testing.T) {
 	t.Helper()
-	if err := errors.Join(c.db.Sync(t.Context()), c.db.Replica.Sync(t.Context())); err != nil {
+	if err := errors.Join(c.stageLog(t.Context()), c.db.Replica.Sync(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -13,11 +13,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
 )
 
-// client gives Litestream access to the chain of the running node.
+// client stores Litestream's staged files in the chain of the running node.
+//
+// Litestream expects its own layout of levels, and repairs what differs from it. But our chains are
+// merged and thinned by package retention, and repaired in missing.go. So the client shows
+// Litestream only the file that it must continue from, and ignores the level that it asks for.
 type client struct {
-	archive    *archive
-	stored     func(to ltx.TXID)           // called after a file of level 0 was stored
-	sendStaged func(context.Context) error // stores all staged files
+	archive *archive
+	stored  func(to ltx.TXID) // called after a file was stored
 }
 
 var _ litestream.ReplicaClient = (*client)(nil)
@@ -26,53 +29,30 @@ func (c *client) Type() string               { return "firebreak" }
 func (c *client) Init(context.Context) error { return nil }
 func (c *client) SetLogger(*slog.Logger)     {}
 
+// LTXFiles lists the newest file of level 0, and no other.
 func (c *client) LTXFiles(_ context.Context, level int, seek ltx.TXID, _ bool) (ltx.FileIterator, error) {
+	files := c.archive.ownFiles()
+	head := retention.Head(files)
 	var out []*ltx.FileInfo
-	for _, f := range c.archive.ownFiles() {
-		if f.Level == level && f.From >= seek {
+	for _, f := range files {
+		if level == 0 && f.Level == 0 && f.To == head && f.From >= seek {
 			out = append(out, infoOf(f))
 		}
 	}
-	return ltx.NewFileInfoSliceIterator(out), nil // it sorts them
+	return ltx.NewFileInfoSliceIterator(out), nil
 }
 
 func infoOf(f retention.File) *ltx.FileInfo {
 	return &ltx.FileInfo{Level: f.Level, MinTXID: f.From, MaxTXID: f.To, Size: f.Size, CreatedAt: f.At}
 }
 
-func (c *client) OpenLTXFile(ctx context.Context, level int, from, to ltx.TXID, offset, size int64) (io.ReadCloser, error) {
-	for _, f := range c.archive.ownFiles() {
-		if f.Level != level || f.From != from || f.To != to {
-			continue
-		}
-		r, err := c.archive.in.Read(ctx, f.Path, offset)
-		if err != nil || size == 0 {
-			return r, err
-		}
-		return struct {
-			io.Reader
-			io.Closer
-		}{io.LimitReader(r, size), r}, nil
-	}
-	return nil, os.ErrNotExist
-}
-
-// WriteLTXFile first copies a stream to a local file. Litestream produces a
-// checkpoint of the whole database while it reads the database, which keeps the WAL
-// from restarting; a slow storage must not prolong that.
-func (c *client) WriteLTXFile(ctx context.Context, level int, _, to ltx.TXID, r io.Reader) (*ltx.FileInfo, error) {
+// WriteLTXFile stores a staged file in level 0. That includes the first one, which Litestream
+// sends to the level of snapshots.
+func (c *client) WriteLTXFile(ctx context.Context, _ int, _, to ltx.TXID, r io.Reader) (*ltx.FileInfo, error) {
 	a := c.archive
 	staged, ok := r.(*os.File)
 	if !ok {
-		f, err := a.create(ctx, a.order.State, a.folder, level, func(w io.Writer) error {
-			if _, err := io.Copy(w, r); err != nil {
-				return err
-			}
-			// Staged transactions may be discarded, and their numbers used again. So a snapshot
-			// must not be stored before them.
-			return c.sendStaged(ctx)
-		})
-		return infoOf(f), err
+		return nil, errors.ErrUnsupported // storeSnapshot stores the snapshots
 	}
 	fi, err := staged.Stat()
 	if err != nil {
@@ -81,12 +61,17 @@ func (c *client) WriteLTXFile(ctx context.Context, level int, _, to ltx.TXID, r 
 	if err := a.makeRoom(ctx, fi.Size()); err != nil {
 		return nil, err
 	}
-	f, err := a.store(ctx, a.folder, level, staged)
+	f, err := a.store(ctx, a.folder, 0, staged)
 	if err != nil {
 		return nil, err
 	}
 	c.stored(to)
 	return infoOf(f), nil
+}
+
+// OpenLTXFile is never called: after ensureBase, the staged files are not behind the chain.
+func (c *client) OpenLTXFile(context.Context, int, ltx.TXID, ltx.TXID, int64, int64) (io.ReadCloser, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // DeleteLTXFiles is never called: package retention decides what is removed.

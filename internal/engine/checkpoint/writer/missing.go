@@ -52,8 +52,7 @@ func (c *checkpointer) snapshotNow(ctx context.Context) error {
 	if b := c.archive.databaseBudget(); b.Database > b.Scratch() {
 		return lowDisk(filepath.Dir(c.order.Database), b, 0)
 	}
-	_, err := c.db.Snapshot(ctx)
-	return err
+	return c.storeSnapshot(ctx)
 }
 
 // checkInterval grows with a chain in object storage, where each request costs money.

@@ -3,10 +3,12 @@ package writer
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"math"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
@@ -79,6 +81,28 @@ func (c *checkpointer) snapshot(ctx context.Context) error {
 	if err := c.archive.forgetMissing(ctx); err != nil { // the snapshot would hide a loss
 		return err
 	}
-	_, err := c.db.Snapshot(ctx)
+	return c.storeSnapshot(ctx)
+}
+
+// storeSnapshot first copies the database to a local file. The WAL cannot restart while Litestream
+// reads the database, and a slow storage must not prolong that.
+//
+// Litestream's own DB.Snapshot would deadlock here: it holds a lock that the upload of the first
+// staged file needs.
+func (c *checkpointer) storeSnapshot(ctx context.Context) error {
+	a := c.archive
+	_, err := a.create(ctx, a.order.State, a.folder, chain.SnapshotLevel, func(w io.Writer) error {
+		_, r, err := c.db.SnapshotReader(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(w, r)
+		if err := errors.Join(err, r.Close()); err != nil {
+			return err
+		}
+		// Staged transactions may be discarded, and their numbers used again. So a snapshot
+		// must not be stored before them.
+		return c.db.Replica.Sync(ctx)
+	})
 	return err
 }

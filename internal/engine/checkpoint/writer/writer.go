@@ -79,6 +79,9 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLastSync)
 	defer cancel()
 	end := time.Now()
+	if err == nil && !c.failing() {
+		_ = c.ensureBase(last) // if this fails, Close copies the whole database
+	}
 	if err = errors.Join(err, c.db.Close(last)); err != nil {
 		return err
 	}
@@ -96,12 +99,15 @@ func (c *checkpointer) openDatabase(log *slog.Logger) error {
 	db.TruncatePageN = -1                                           // a TRUNCATE checkpoint would block the node's writes
 	db.MinCheckpointPageN, db.CheckpointInterval = math.MaxInt32, 0 // the checkpointer makes the WAL checkpoints
 	db.MonitorInterval = 0                                          // the checkpointer also copies the WAL
-	to := &client{archive: c.archive, stored: c.stored}
-	db.Replica = litestream.NewReplicaWithClient(db, to)
-	to.sendStaged = db.Replica.Sync
+	db.MaxSyncWALBytes = 0                                          // each file reaches the end of the WAL, which stageDatabase needs
+	// Litestream writes a row right after a WAL checkpoint. If that times out, it cannot prove that
+	// the restart lost nothing, and copies the whole database under the write lock.
+	db.BusyTimeout = max(db.BusyTimeout, c.order.Patience)
+	db.Replica = litestream.NewReplicaWithClient(db, &client{archive: c.archive, stored: c.stored})
 	db.Replica.MonitorEnabled = false // the checkpointer calls Sync, to see its errors
 	db.Done = c.giveUpStorage
 	db.SetLogger(log)
 	c.db = db
+	c.hasBase = false
 	return nil
 }
