@@ -281,9 +281,6 @@ func TestADenialOutlastsSurvivalsAndARestartButNotAChange(t *testing.T) {
 	b.Deny(key)
 	b.Answer(home1, "web", asked[0].Rows, false)
 	b.wantAt("after a survival", "v1")
-	if holds := b.Holds(); len(holds) != 1 || len(holds[0].Proxies) > 0 {
-		t.Errorf("the holds are %v: want one that waits for no proxy", holds)
-	}
 
 	b.restart()
 	b.publish("v1", false)
@@ -301,6 +298,11 @@ func TestTheControlFileHoldsAnAppEvenWithoutProxies(t *testing.T) {
 	b.wait(0)
 	b.publish("v1", false)
 	b.wantAt("while it is denied", "v1")
+	b.connect(home1)
+	if holds := b.Holds(); len(holds) != 1 || len(holds[0].Proxies) > 0 {
+		t.Errorf("the holds are %v: want one that blames no proxy", holds)
+	}
+	b.RemoveProxy(home1, true)
 	b.denied = nil
 	b.wait(0)
 	b.wantAt("afterwards", "v1", everybody...)

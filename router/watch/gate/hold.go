@@ -83,7 +83,7 @@ func (g *Gate) Holds() []Hold {
 			}
 			h.Waits = true
 			h.Denied = !g.mayPass(a, k)
-			if !isWithheld && !h.Denied {
+			if !isWithheld && !g.deniesApp(a.name) {
 				h.Proxies = testers
 			}
 			if isWithheld || h.Denied || g.now-r.since >= patience.Hold {
