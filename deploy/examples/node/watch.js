@@ -3,6 +3,7 @@
 // (FIREBREAK_DEV names its directory). Exits after COUNT events, if given.
 const fs = require('fs');
 const path = require('path');
+const tls = require('tls');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
 
@@ -26,8 +27,13 @@ const proto = loader.loadSync('firebreak/router/v1/router.proto', {
   oneofs: true,
 });
 const { RouterService } = grpc.loadPackageDefinition(proto).firebreak.router.v1;
-const creds = grpc.credentials.createSsl(fs.readFileSync(me.ca), fs.readFileSync(me.key), fs.readFileSync(me.cert));
-const client = new RouterService(router.grpc, creds);
+// grpc-js sends the host as the TLS server name, and Node.js refuses an IP address there. So send any name,
+// and check the certificate against the real host.
+const host = router.grpc.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+const creds = grpc.credentials.createSsl(fs.readFileSync(me.ca), fs.readFileSync(me.key), fs.readFileSync(me.cert), {
+  checkServerIdentity: (_, cert) => tls.checkServerIdentity(host, cert),
+});
+const client = new RouterService(router.grpc, creds, { 'grpc.ssl_target_name_override': 'router' });
 
 client.lookup({ app }, (err, found) => {
   if (err) {
