@@ -184,7 +184,8 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	f.again("iad-w1")
 	f.again("iad-w2")
 	f.step("explain and machine get say what waits", func() error {
-		if r := f.ask(f.routers[0], "explain", "shop"); !strings.Contains(r.Out, "it is restored") {
+		// The router has seen far-ends end, so it does not take the restored row.
+		if r := f.ask(f.routers[0], "explain", "shop"); !strings.Contains(r.Out, "reseed-settling") || strings.Contains(r.Out, "far-ends") {
 			return fmt.Errorf("%v", r)
 		}
 		if r := f.run(append([]string{"machine", "get", "far-ends"}, at...)...); !strings.Contains(r.Out, "it is restored") {
