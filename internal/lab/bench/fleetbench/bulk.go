@@ -80,7 +80,7 @@ func bulk(ctx context.Context, r *bench.Run, size bulkSize, startDaemon startDae
 		name := fmt.Sprintf("%s during a change of %d machines: slowest of %d runs", kind, size.machines, size.runs)
 		if kind == failedCheck || kind == elsewhere {
 			r.Count(name, slowest[kind], "s", bench.AtMost(1))
-		} else { // it waits for the canary
+		} else { // it has no target
 			r.Note("%s: %.2f s", name, slowest[kind])
 		}
 	}
