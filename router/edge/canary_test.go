@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
@@ -101,9 +101,11 @@ func TestARefusedForeignRowKeepsNoRowOfTheHomeOnTrial(t *testing.T) {
 	for _, app := range apps {
 		r.Set(app, routertest.Healthy("iad", "a", "10.0.0.1"))
 	}
-	var onTrial atomic.Value
+	var tried sync.Map // apps
 	r.Catalog(catalog.Config{Home: "iad", AllApps: true, Alive: func(ctx context.Context) error {
-		onTrial.Store(strings.Join(catalog.AppsOnTrial(ctx), " "))
+		for _, app := range catalog.AppsOnTrial(ctx) {
+			tried.Store(app, nil)
+		}
 		scope.Report(ctx, scope.Result{Refused: []scope.Topic{{App: "all"}, {Region: "iad", App: "here"}, {Region: "ams", App: "web"}}})
 		return nil
 	}})
@@ -111,8 +113,8 @@ func TestARefusedForeignRowKeepsNoRowOfTheHomeOnTrial(t *testing.T) {
 		t.Errorf("got %v", answer)
 	}
 	for _, app := range apps[:2] {
-		onTrial.Store("")
-		routertest.Eventually(t, true, func() bool { return strings.Contains(onTrial.Load().(string), app) })
+		tried.Delete(app)
+		routertest.Eventually(t, true, func() bool { _, again := tried.Load(app); return again })
 	}
 }
 
