@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/testapp"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 const hello = "/lab.Machine/Hello" // the path of an ordinary call of gRPC
@@ -70,7 +71,7 @@ type role struct {
 func on(host int) role { return role{host: host} }
 
 // publish replaces the machines of every front's app, as a deployment does: it starts the new
-// ones, and then marks the old ones as stopping. The old ones still answer.
+// ones, waits for their trial, and then marks the old ones as stopping. The old ones still answer.
 func (s *stage) publish(roles ...role) {
 	s.t.Helper()
 	old := s.rows
@@ -99,12 +100,36 @@ func (s *stage) publish(roles ...role) {
 			})
 		}
 	}
-	for _, rows := range [][]*regionv1.Machine{s.rows, old} {
-		if len(rows) > 0 {
-			_, err := s.Daemon(s.Plan().Guests[0]).Publish(s.t.Context(), &regionv1.PublishRequest{Machines: rows})
-			s.must(err)
-		}
+	s.send(s.rows)
+	if len(old) > 0 {
+		s.awaitTrial()
+		s.send(old)
 	}
+}
+
+func (s *stage) send(rows []*regionv1.Machine) {
+	s.t.Helper()
+	_, err := s.Daemon(s.Plan().Guests[0]).Publish(s.t.Context(), &regionv1.PublishRequest{Machines: rows})
+	s.must(err)
+}
+
+// awaitTrial waits until the router sends the healthy ones of the new machines to every proxy. These
+// proxies have no home, so they would otherwise get the stops first.
+func (s *stage) awaitTrial() {
+	s.t.Helper()
+	s.eventually(func() string {
+		for _, row := range s.rows {
+			s.catalog.Watch(row.GetApp())
+		}
+		for _, row := range s.rows {
+			view, _ := s.catalog.Lookup(row.GetApp())
+			isIt := func(e catalog.Endpoint) bool { return e.Machine == row.GetId() }
+			if row.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_UNSPECIFIED && !slices.ContainsFunc(view.Endpoints, isIt) {
+				return row.GetId() + " has not passed its trial"
+			}
+		}
+		return ""
+	})
 }
 
 // await waits until every front has heard of its machines. Requests may fail until then.
