@@ -64,7 +64,7 @@ func ReuseProto(out *regionv1.Machine, m table.Machine, v claim.Verdict, f Facts
 		Unconfirmed: f.Unconfirmed || m.State != claim.Ended && (trait.IsUnconfirmed(m.Metadata) || trait.IsRestored(m.Metadata)),
 	}
 	out.Restarting = out.Suspect && node.Verdict() == evidence.Reserve && !f.Draining
-	out.Unwritable = out.Suspect && node == evidence.Unwritable
+	out.Unwritable = out.Suspect && f.Node == evidence.NodeUnwritable
 	out.Expired = out.Suspect && node.Verdict() == evidence.LastResort
 	for i, s := range m.Services {
 		if i == len(spare) {

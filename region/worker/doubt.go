@@ -49,7 +49,7 @@ func (h *host) weighDoubts(now time.Time) {
 		switch finding := e.finding(arrivals, now); {
 		case finding.Verdict() == evidence.Gone:
 			h.disprove(e, now)
-		case finding == evidence.SourceSilent && !e.overdue:
+		case finding == evidence.Silent && !e.overdue:
 			e.overdue = true
 			e.rebuild()
 		}

@@ -60,7 +60,7 @@ func (r *Region[A, R]) displaceAt(s evidence.Socket) {
 	}
 	for _, u := range r.rivals.unlisted[s] {
 		found := evidence.OfUnlisted(evidence.Tenant{App: u.app.Name(), Worker: u.key.Worker}, tenant)
-		if evidence.Judge(found) == evidence.Displaced && r.IsDoubted(u.app, u.key) {
+		if evidence.Judge(found) == evidence.Dead && r.IsDoubted(u.app, u.key) {
 			delete(r.doubts[u.app.Marks()].words, u.key)
 			u.app.Marks().spend(u.key.Worker)
 			u.app.Remove(u.key, true)

@@ -35,9 +35,10 @@ type Evidence struct {
 	PortClosed  bool // its own host has seen its port close
 
 	// The catalog sets these fields from its probes.
-	ShortLived  bool          // its host is short-lived
-	Unreachable time.Duration // how long its host has not answered, while others did
-	Refused     time.Duration // how long its port has refused connections
+	ShortLived          bool          // its host is short-lived
+	Unreachable         time.Duration // how long its host has not answered, while others did
+	Refused             time.Duration // how long its port has refused connections, since it was last open
+	RefusedAfterSilence bool          // its host was unreachable, and then refused the port, as after a boot
 }
 
 // Silence says for how long a machine has been unconfirmed.
@@ -83,16 +84,9 @@ const (
 
 // Judge returns the worst finding that the evidence supports.
 func Judge(e Evidence) Finding {
-	unconfirmed := e.Silence != NoSilence
 	switch {
-	case e.BootOver:
-		return BootOver
-	case unconfirmed && (e.Rival == Newcomer || e.Rival == Twin), e.Silence == Lasting && e.Rival == Resident:
-		return Displaced
-	case unconfirmed && e.PortClosed, e.Terminating && (e.Silence == Lasting || unconfirmed && !e.KeepsPort):
-		return PortClosed
-	case e.ShortLived && e.Unreachable >= patience.Vanished:
-		return Vanished
+	case e.isDead():
+		return Dead
 	case e.Restored:
 		return Restored
 	case e.Unreachable >= patience.Unreachable:
@@ -103,12 +97,23 @@ func Judge(e Evidence) Finding {
 		return Expired
 	case e.Node == NodeDown:
 		return Down
-	case e.Node == NodeRestarting:
-		return Restarting
-	case e.Node == NodeUnwritable:
-		return Unwritable
-	case e.Silence == Lasting:
-		return SourceSilent
+	case e.Node != NodeUp, e.Silence == Lasting:
+		return Silent
 	}
 	return None
+}
+
+// isDead reports whether the machine has lost its address, so that whoever answers there may be another app.
+func (e Evidence) isDead() bool {
+	switch {
+	case e.BootOver, e.RefusedAfterSilence, e.ShortLived && e.Unreachable >= patience.Vanished:
+		return true
+	case e.Silence == NoSilence: // its worker knows better than the evidence below
+		return false
+	case e.Rival == Newcomer, e.Rival == Twin, e.Rival == Resident && e.Silence == Lasting:
+		return true
+	case e.Terminating && (e.Silence == Lasting || !e.KeepsPort):
+		return true
+	}
+	return e.PortClosed
 }

@@ -32,6 +32,7 @@ func TestJudge(t *testing.T) {
 		"its short-lived host vanishes":    {of{ShortLived: true, Unreachable: time.Minute}, evidence.Gone},
 		"its program restarts":             {of{Refused: 4 * time.Second}, evidence.Serves},
 		"its port refuses the edge":        {of{Refused: 5 * time.Second}, evidence.LastResort},
+		"its host refuses after a silence": {of{RefusedAfterSilence: true}, evidence.Gone},
 		"it is from a checkpoint":          {of{Restored: true}, evidence.Kept},
 		"its own host sees its port close": {of{Silence: brief, PortClosed: true}, evidence.Gone},
 		"its source knows better":          {of{PortClosed: true, Terminating: true, Rival: evidence.Newcomer}, evidence.Serves},
@@ -80,7 +81,7 @@ func TestTheManualHasEachFindingWithItsVerdict(t *testing.T) {
 	verdicts := map[evidence.Verdict]string{
 		evidence.Reserve: "reserve", evidence.Backup: "backup", evidence.LastResort: "last resort", evidence.Kept: "kept", evidence.Gone: "nothing",
 	}
-	for f := evidence.None + 1; f <= evidence.BootOver; f++ {
+	for f := evidence.None + 1; f <= evidence.Dead; f++ {
 		if evidence.Named(f.Name()) != f {
 			t.Errorf("the name %q does not lead back to its finding", f.Name())
 		}

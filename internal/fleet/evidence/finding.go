@@ -18,21 +18,16 @@ const (
 // Finding is one row of the rule. A higher finding never has a better verdict.
 type Finding uint8
 
-// The findings. Their texts describe them.
+// The findings.
 const (
-	None Finding = iota
-	SourceSilent
-	Unwritable
-	Restarting
-	Down
-	Expired
-	Refused
-	Unreachable
-	Restored
-	Vanished
-	PortClosed
-	Displaced
-	BootOver
+	None        Finding = iota
+	Silent              // its source, daemon or node cannot report a failed check for now
+	Down                // its node is dead
+	Expired             // its short-lived host is not expected back
+	Refused             // its port refuses probes; it serves again once the port opens
+	Unreachable         // its host does not answer probes
+	Restored            // its row is from a checkpoint
+	Dead                // another program may have its address; only its worker can end this
 )
 
 type row struct {
@@ -42,31 +37,48 @@ type row struct {
 }
 
 var rows = [...]row{
-	None:         {"", Serves, ""},
-	SourceSilent: {"source-silent", Reserve, "its source has not confirmed it for a minute"},
-	Unwritable:   {"unwritable", Reserve, "its node cannot write"},
-	Restarting:   {"restarting", Reserve, "its node is restarting"},
-	Down:         {"down", Backup, "its node does not answer"},
-	Expired:      {"expired", LastResort, "its host has expired"},
-	Refused:      {"refused", LastResort, "its port has refused the edge"},
-	Unreachable:  {"unreachable", LastResort, "the edge cannot reach its host"},
-	Restored:     {"restored", Kept, "it is restored from a checkpoint, and its daemon has not listed it since"},
-	Vanished:     {"vanished", Gone, "the edge could not reach its short-lived host for a minute"},
-	PortClosed:   {"port-closed", Gone, "its port has closed"},
-	Displaced:    {"displaced", Gone, "another machine has its address and port"},
-	BootOver:     {"boot-over", Gone, "its host has rebooted or is shutting down"},
+	None:        {"", Serves, ""},
+	Silent:      {"silent", Reserve, "its source has not confirmed it for a minute"},
+	Down:        {"down", Backup, "its node does not answer"},
+	Expired:     {"expired", LastResort, "its host has expired"},
+	Refused:     {"refused", LastResort, "its port refuses the edge"},
+	Unreachable: {"unreachable", LastResort, "the edge cannot reach its host"},
+	Restored:    {"restored", Kept, "it is restored from a checkpoint, and its daemon has not listed it since"},
+	Dead:        {"dead", Gone, "the edge has seen its address dead, and its worker has not confirmed it since"},
+}
+
+// WhyUnwritable is the reason for a machine whose node cannot write.
+const WhyUnwritable = "its node cannot write"
+
+// Reason describes the finding of some evidence for operators, and names its cause where the finding has several.
+func Reason(e Evidence) string {
+	found := Judge(e)
+	switch {
+	case e.BootOver:
+		return "its host has rebooted or is shutting down"
+	case found == Dead && e.Rival != NoRival:
+		return "another machine has its address and port"
+	case found == Silent && e.Node == NodeRestarting:
+		return "its node is restarting"
+	case found == Silent && e.Node == NodeUnwritable:
+		return WhyUnwritable
+	}
+	return found.String()
 }
 
 // Verdict returns what the finding means for the machine's traffic.
 func (f Finding) Verdict() Verdict { return rows[f].verdict }
 
-// String returns the finding as a reason for operators, such as "its node is restarting".
+// String returns the finding as a reason for operators, such as "its node does not answer".
 func (f Finding) String() string { return rows[f].text }
 
-// Name returns the finding as files and reports store it, such as "restarting".
+// Name returns the finding as files and reports store it, such as "down".
 func (f Finding) Name() string { return rows[f].name }
 
 // Named returns the finding that has a name, or None.
 func Named(name string) Finding {
+	if name == "vanished" { // a stored file may have this name
+		return Dead
+	}
 	return Finding(max(slices.IndexFunc(rows[:], func(r row) bool { return r.name == name }), 0))
 }

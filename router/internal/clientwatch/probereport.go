@@ -15,7 +15,7 @@ const (
 )
 
 // probeFindings are the findings that a client may report. The others are a region's to make.
-var probeFindings = []evidence.Finding{evidence.Unreachable, evidence.Refused, evidence.Vanished}
+var probeFindings = []evidence.Finding{evidence.Unreachable, evidence.Refused, evidence.Dead}
 
 // boundedFindings returns the valid findings of a report within the limits, and the number of all.
 func boundedFindings(r *routerv1.EdgeReport) (out []*routerv1.ProbeFinding, count uint32) {

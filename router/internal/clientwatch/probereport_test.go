@@ -28,11 +28,11 @@ func TestTheResultsOfProbesAreBounded(t *testing.T) {
 }
 
 func TestInvalidResultsOfProbesAreLeftOut(t *testing.T) {
-	finding := &routerv1.ProbeFinding{Region: "iad", Worker: "w1", Machine: "m1", Address: "10.0.0.1", Finding: "vanished"}
+	finding := &routerv1.ProbeFinding{Region: "iad", Worker: "w1", Machine: "m1", Address: "10.0.0.1", Finding: "dead"}
 	path := &routerv1.ClosedPath{Region: "fra", App: "shop", Worker: "b1", Address: "[fd00::1]:80", Refused: true}
 	got := boundedReport(t.Context(), &routerv1.EdgeReport{
 		ProbeFindings: []*routerv1.ProbeFinding{
-			{Address: "10.0.0.1", Finding: "boot-over"}, {Address: "host", Finding: "refused"}, {Address: "fe80::1%text", Finding: "refused"}, finding,
+			{Address: "10.0.0.1", Finding: "restored"}, {Address: "host", Finding: "refused"}, {Address: "fe80::1%text", Finding: "refused"}, finding,
 		},
 		ProbeFindingCount: 9,
 		ClosedPaths:       []*routerv1.ClosedPath{{Region: "ams", Address: "10.0.0.1"}, {Region: "lax", Address: "[fe80::1%text]:80"}, path, path},

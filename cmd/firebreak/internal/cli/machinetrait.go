@@ -72,7 +72,7 @@ func printChecks(p *printer, machines []machineadmin.Machine) {
 		}
 		text := cutText(strings.Join(slices.Compact(parts), ": "), maxCheckText)
 		if m.Unwritable {
-			text = "unknown, because " + evidence.Unwritable.String()
+			text = "unknown, because " + evidence.WhyUnwritable
 		}
 		fmt.Fprintf(p.out, "%sLast check of %s\n", gap, printable.Line(m.ID+": "+text))
 		if m.Source != "" && (m.Health == "failing" || m.Health == "warning") {

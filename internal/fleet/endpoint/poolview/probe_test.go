@@ -59,15 +59,15 @@ func TestThePoolFollowsTheFindingsOfItsEdge(t *testing.T) {
 		"the home is dead": {deadHome(), both, []string{
 			"iad 0 % 0/2: it has no healthy machine that the edge can reach",
 			"fra 100 % 1/1: it takes traffic that the home cannot serve",
-			"m3 100 %", "m1 none: the edge cannot reach its host", "m2 none: its port has refused the edge",
+			"m3 100 %", "m1 none: the edge cannot reach its host", "m2 none: its port refuses the edge",
 		}},
 		"no other region runs the app": {deadHome()[:1], both, []string{
 			"iad 100 % 0/1: last resort: the edge has no healthy machine in a region that answers",
 			"m1 100 %, as a last resort: the edge cannot reach its host",
 		}},
-		"its only host has vanished": {deadHome()[:1], reportOf("e1", finding("iad", "a1", "m1", "10.0.0.1", "vanished"), first), []string{
+		"its only host has vanished": {deadHome()[:1], reportOf("e1", finding("iad", "a1", "m1", "10.0.0.1", "dead"), first), []string{
 			"iad 0 % 0/1: it has no healthy machine that the edge can reach",
-			"m1 none: the edge could not reach its short-lived host for a minute",
+			"m1 none: the edge has seen its address dead, and its worker has not confirmed it since",
 		}},
 		"the findings are cut off": {deadHome()[:2], cutOff, []string{
 			"iad 100 % 1/2: home, and at least half of its machines are healthy",
@@ -89,7 +89,7 @@ func TestAFindingConcernsOnlyTheMachinesThatItNames(t *testing.T) {
 	machines := deadHome()
 	machines[2].Suspect = true
 	got := poolview.ProbesOf([]*routerv1.EdgeReport{
-		reportOf("e1", finding("iad", "a1", "", "10.0.0.1", "unreachable"), finding("fra", "b1", "m3", "10.0.1.5", "vanished")),
+		reportOf("e1", finding("iad", "a1", "", "10.0.0.1", "unreachable"), finding("fra", "b1", "m3", "10.0.1.5", "dead")),
 		reportOf("e2", finding("iad", "a1", "", "10.0.0.1", "unreachable")),
 		reportOf("e3",
 			finding("fra", "a2", "", "10.0.0.2", "unreachable"), finding("iad", "a9", "", "10.0.0.2", "unreachable"),
@@ -98,8 +98,8 @@ func TestAFindingConcernsOnlyTheMachinesThatItNames(t *testing.T) {
 	}, machines)
 	want := poolview.Probes{Machines: []poolview.Probed{
 		{
-			Region: "fra", Worker: "b1", ID: "m3", Finding: "vanished", Edges: []string{"e1"},
-			Because: "at edge e1 it gets nothing: the edge could not reach its short-lived host for a minute",
+			Region: "fra", Worker: "b1", ID: "m3", Finding: "dead", Edges: []string{"e1"},
+			Because: "at edge e1 it gets nothing: the edge has seen its address dead, and its worker has not confirmed it since",
 		},
 		{
 			Region: "iad", Worker: "a1", ID: "m1", Finding: "unreachable", Edges: []string{"e1", "e2"},

@@ -58,10 +58,13 @@ func (q Query) machineReason(m endpoint.Machine, listed bool, r Region) string {
 // flaw returns the worst condition of a machine, or otherwise if it has none.
 func flaw(m endpoint.Machine, otherwise string) string {
 	e, _ := m.Endpoint()
-	found := max(evidence.Judge(evidence.Of(m.Machine)), m.Probed)
+	sent := evidence.Of(m.Machine)
+	found := evidence.Judge(sent)
 	switch {
+	case m.Probed > found:
+		return m.Probed.String()
 	case found.Verdict() >= evidence.LastResort:
-		return found.String()
+		return evidence.Reason(sent)
 	case e.Terminating:
 		return "it got its stop signal"
 	case e.Failing:
@@ -71,7 +74,7 @@ func flaw(m endpoint.Machine, otherwise string) string {
 	case m.GetDraining():
 		return "its worker is being drained"
 	case found != evidence.None:
-		return found.String()
+		return evidence.Reason(sent)
 	case e.Warning:
 		return "its health checks give a warning"
 	}

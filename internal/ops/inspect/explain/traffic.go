@@ -68,7 +68,7 @@ func (m Machine) reason(nodes []overview.Node, region coverage.Entry) (because s
 	case m.Draining:
 		return later + "its worker is being drained", 0
 	case m.Unwritable:
-		return later + evidence.Unwritable.String(), 0
+		return later + evidence.WhyUnwritable, 0
 	case m.Suspect:
 		i := slices.IndexFunc(nodes, func(n overview.Node) bool { return n.Region == m.Region && n.Name == m.Worker })
 		if i < 0 || nodes[i].State == "alive" {

@@ -99,7 +99,7 @@ func (m Machine) Marks() string {
 		word string
 	}{
 		{m.Drained, "drained"}, {m.Draining, "draining"}, {m.Suspect && !m.Draining, "suspect"}, {m.Contested, "contested"},
-		{m.Unwritable, evidence.Unwritable.String()},
+		{m.Unwritable, evidence.WhyUnwritable},
 		{m.Expired, "host expired"}, {m.Unconfirmed, "unconfirmed"}, {m.IsRestored(), "restored"},
 		{m.SourceIsSilent(), WhyUnconfirmed}, {!m.Routable && !m.Drained, "not routable"},
 	} {

@@ -282,7 +282,7 @@ func (x *Index) noteHolder(h holders, e *entry) {
 // that it is confirmed, and has just taken that socket.
 func (x *Index) displaces(by, e *entry, isNew bool) bool {
 	found := evidence.Evidence{Silence: x.doubtOf(e.key()).silence(), Rival: x.rivalOf(e, by, isNew)}
-	return !x.isDisplaced(e.key()) && evidence.Judge(found) == evidence.Displaced
+	return !x.isDisplaced(e.key()) && evidence.Judge(found) == evidence.Dead
 }
 
 // rivalOf returns what the machine `by` is to e.

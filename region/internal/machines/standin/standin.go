@@ -182,7 +182,7 @@ func (s *StandIn) amend(in *machine.Input) bool {
 		return true
 	}
 	metadata, err := trait.Edit(m.Metadata, func(t *trait.Traits) {
-		t.Unconfirmed = t.Unconfirmed || finding == evidence.SourceSilent
+		t.Unconfirmed = t.Unconfirmed || finding == evidence.Silent
 		if found.result.Status != 0 {
 			t.Result, t.Output = printable.Clip(found.result.Summary, maxResult), ""
 		}

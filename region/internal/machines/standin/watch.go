@@ -91,6 +91,6 @@ func (w *watch) differsFrom(row *regionv1.Machine) bool {
 	}
 	finding := w.finding()
 	status := w.results().result.Status
-	return finding.Verdict() == evidence.Gone || finding == evidence.SourceSilent && !trait.IsUnconfirmed(row.Metadata) ||
+	return finding.Verdict() == evidence.Gone || finding == evidence.Silent && !trait.IsUnconfirmed(row.Metadata) ||
 		status != 0 && status != check.Status(row.Health)
 }

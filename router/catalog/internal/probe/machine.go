@@ -90,8 +90,8 @@ func (p *Prober) add(app string, t Target) *machine {
 	m := &machine{app: app, key: t.Key, address: t.Address, ports: t.Ports}
 	p.joinHost(m, t)
 	switch t.Saved {
-	case evidence.Vanished:
-		p.setFinding(m, evidence.Vanished)
+	case evidence.Dead:
+		p.setFinding(m, evidence.Dead)
 		return m
 	case evidence.Unreachable:
 		p.setUnreachable(m.host, max(m.host.unreachable, patience.Unreachable))
@@ -156,7 +156,7 @@ func (p *Prober) setFinding(m *machine, f evidence.Finding) {
 		p.changed[m.app] = append(p.changed[m.app], m.key)
 		p.news = true
 	}
-	if f == evidence.Vanished { // no answer could change that
+	if f == evidence.Dead { // no answer could change that
 		p.leaveHost(m)
 	}
 }

@@ -106,7 +106,7 @@ func (s *scene) strangerAtAddress() {
 	node := find(s.t, run(s.t, spot.Host, "cat /etc/firebreak/region.toml"), `\nnode = "(.*?)"`)
 	must(s.t, spot.Cut())
 	defer s.paste(s.first, fmt.Sprintf("firebreak leave --allow-shrink %s/%s", s.region.name, node))
-	s.await(s.first, "firebreak explain report --edge "+s.region.edge.Name+" 2>&1 || true", "could not reach its short-lived host for a minute")
+	s.await(s.first, "firebreak explain report --edge "+s.region.edge.Name+" 2>&1 || true", "has seen its address dead")
 
 	stranger := hosttest.New(s.t, "stranger")
 	stranger.IP = spot.IP

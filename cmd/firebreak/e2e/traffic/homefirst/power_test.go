@@ -160,7 +160,7 @@ func unavailable(r judge.Result) bool {
 // awaitVanished waits until no proxy has the machine of a host without power. HAProxy's answers do not show
 // that, but a proxy that serves a newer app has loaded it.
 func (p *probing) awaitVanished(w *worker) {
-	p.awaitFinding(w.host, "vanished")
+	p.awaitFinding(w.host, "dead")
 	p.addApp(p.permanent, "news")
 	p.each(p.fronts, time.Now(), func(f front) error {
 		return errors.Join(probe(f.route("news"), 4, succeeded), probe(f.route("report"), 4, unavailable))
