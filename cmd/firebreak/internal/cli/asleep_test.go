@@ -89,12 +89,12 @@ func TestAProxyFindsSleepingMachinesAndGetsThemWhenTheyWake(t *testing.T) {
 	prints(`"stopping"`, "machine list --json --socket "+sockets["iad"])
 	prints("which is asleep", "machine get m1 --socket "+sockets["iad"])
 
-	list(workerdaemon.Running, "192.0.2.1")
+	list(workerdaemon.Running, "10.0.0.1")
 	daemon.Changed()
 	routertest.Eventually(t, "m1 serves, m2 sleeps on ams/ams-1", view)
 	list(workerdaemon.Asleep)
 	daemon.Changed()
 	routertest.Eventually(t, bothSleep, view)
-	once(t, ok, words("machine publish m2 --app web --address 192.0.2.2 --port 80 --socket "+sockets["ams"])...)
+	once(t, ok, words("machine publish m2 --app web --address 10.0.0.2 --port 80 --socket "+sockets["ams"])...)
 	routertest.Eventually(t, "m2 serves, m1 sleeps on iad/iad-1", view)
 }

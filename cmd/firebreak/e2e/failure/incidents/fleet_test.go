@@ -167,7 +167,7 @@ func (f *fleet) start() *fleet {
 	each(f.in(alarm.RoleRouter), (*process).start)
 	for i, p := range workers {
 		p.awaitReady()
-		f.must("machine", "publish", fmt.Sprint("m", i), "--app", "web", "--address", fmt.Sprint("192.0.2.", i+1), "--port", "8080", "--socket", p.path("socket"))
+		f.must("machine", "publish", fmt.Sprint("m", i), "--app", "web", "--address", fmt.Sprint("10.255.0.", i+1), "--port", "8080", "--socket", p.path("socket"))
 	}
 	each(f.in(alarm.RoleEdge), (*process).start)
 	f.awaitAllWell()

@@ -50,7 +50,7 @@ var (
 	}}
 	beforeProduction = page{name: "before-production.md", means: []string{
 		"firebreak status --risks\n", awaited("firebreak status --risks", asShown),
-	}, after: "firebreak context list | grep 192.0.2.2:7601\nfirebreak host list"}
+	}, after: "firebreak context list | grep 10.0.0.2:7601\nfirebreak host list"}
 )
 
 const mergedQuery = "firebreak query --merged 'SELECT region, worker, id, app FROM fleet_current'"

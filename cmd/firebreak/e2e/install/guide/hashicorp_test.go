@@ -23,7 +23,7 @@ const startNomad = `PATH=$PATH:/run/guide/tools/hashicorp/bin
 agent() {
 	cat > /tmp/$1.json <<END
 {"data_dir": "/tmp/$1", "disable_update_check": true, "acl": {"enabled": true}, $2,
- "advertise": {"http": "192.0.2.11", "rpc": "192.0.2.11", "serf": "192.0.2.11"},
+ "advertise": {"http": "10.0.0.11", "rpc": "10.0.0.11", "serf": "10.0.0.11"},
  "consul": {"auto_advertise": false, "server_auto_join": false, "client_auto_join": false}}
 END
 	unshare --mount sh -c '` + hashitest.WithoutCgroups + `' sh \
@@ -32,7 +32,7 @@ END
 agent server '"ports": {"http": 4645}, "server": {"enabled": true, "bootstrap_expect": 1}'
 until curl -fs localhost:4645/.well-known/jwks.json | grep kid; do sleep 0.2; done
 agent client '"plugin": {"raw_exec": {"config": {"enabled": true}}},
-	"client": {"enabled": true, "servers": ["192.0.2.11"], "cpu_total_compute": 1000,
+	"client": {"enabled": true, "servers": ["10.0.0.11"], "cpu_total_compute": 1000,
 		"options": {"fingerprint.denylist": "` + hashitest.NomadDenylist + `", "driver.allowlist": "raw_exec"}}'
 until curl -fs localhost:4646/v1/agent/health; do sleep 0.2; done
 export NOMAD_TOKEN=$(nomad acl bootstrap -t '{{.SecretID}}')`

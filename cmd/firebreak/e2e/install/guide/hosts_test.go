@@ -40,7 +40,7 @@ var tokenPages = []page{
 		name:   "operate.md",
 		before: `while firebreak host list | grep -v -e 'STATE$' -e '  ready$'; do sleep 1; done # all have reconnected`,
 		after: `ssh root@iad-1 firebreak machine get m-1 # though the region's first host has lost its disk
-			until firebreak region list --json | grep 192.0.2.14:7401; do sleep 1; done # iad-4 replaces a gateway`,
+			until firebreak region list --json | grep 10.0.0.14:7401; do sleep 1; done # iad-4 replaces a gateway`,
 	},
 	{
 		name:   "../runbooks/stolen-key.md",
@@ -138,7 +138,7 @@ func TestTheSetUpOnlyInitsAndJoins(t *testing.T) {
 
 const createToken = `\$\(firebreak token create [^;|&<>)]*\)`
 
-// The hosts that pages may name. iad-2 has the address 192.0.2.12.
+// The hosts that pages may name. iad-2 has the address 10.0.0.12.
 var (
 	hostName = regexp.MustCompile(`\b(global|iad|fra|edge|spare)-(\d)\b|\blaptop\b`)
 	tens     = map[string]string{"global": "", "iad": "1", "fra": "2", "edge": "3", "spare": "4", "": "99"}
@@ -147,7 +147,7 @@ var (
 // hostsOf returns NAME=ADDRESS of each host that a script names, with first at the front.
 func hostsOf(first, script string) (hosts []string) {
 	for _, m := range hostName.FindAllStringSubmatch(first+" "+script, -1) {
-		if host := fmt.Sprintf("%s=192.0.2.%s%s", m[0], tens[m[1]], m[2]); !slices.Contains(hosts, host) {
+		if host := fmt.Sprintf("%s=10.0.0.%s%s", m[0], tens[m[1]], m[2]); !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
 	}

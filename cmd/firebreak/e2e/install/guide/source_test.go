@@ -4,7 +4,7 @@ package guide
 
 import "testing"
 
-// onWorker pastes the guide of a source on iad-1, whose address is 192.0.2.11. That host is also the fleet's
+// onWorker pastes the guide of a source on iad-1, whose address is 10.0.0.11. That host is also the fleet's
 // global node and router, and its root is the operator. p.before runs first, and starts the source's
 // program. The page then runs 'firebreak join TOKEN', which gets a token of the region iad.
 func onWorker(t *testing.T, p page, want ...string) {

@@ -94,8 +94,8 @@ func aNodeHidesNoForeignMachine(f *fleet) {
 
 func aNodeTakesNothingOfAHome(f *fleet) {
 	f.publish(f.thief, "same --app web --address 192.0.2.1 --weight 65535")
-	f.publish(f.thief, "heavy --app web --address 192.0.2.69 --weight 65535")
-	f.publish(f.thief, "rival --app evil --address 192.0.2.70 --route shop.example.com,shop.example.com/pay,unused.example.com")
+	f.publish(f.thief, "heavy --app web --address 10.255.0.69 --weight 65535")
+	f.publish(f.thief, "rival --app evil --address 10.255.0.70 --route shop.example.com,shop.example.com/pay,unused.example.com")
 	f.render(endpoints, "web:fra/heavy")
 	got := f.render(endpoints+`{{range routes}}{{.Host}}={{.App}} {{end}}`, "unused.example.com=evil", "--home", "iad")
 	for text, want := range map[string]bool{"web:iad/m1": true, "web:fra": false, "shop.example.com=web": true, "shop.example.com=evil": false} {

@@ -177,7 +177,7 @@ func (w *world) publish(region fleet.Region, app, name string) (id string) {
 	w.rows++
 	row := &regionv1.Machine{
 		Id: app + "." + name, App: app, State: regionv1.MachineState_MACHINE_STATE_STARTED,
-		Addresses: []string{fmt.Sprint("192.0.2.", w.rows)}, Services: []*regionv1.Service{{Name: "http", Port: 80}},
+		Addresses: []string{fmt.Sprint("10.255.0.", w.rows)}, Services: []*regionv1.Service{{Name: "http", Port: 80}},
 	}
 	_, err := w.Daemon(w.Plan().In(region)[0]).Publish(w.t.Context(), &regionv1.PublishRequest{Machines: []*regionv1.Machine{row}})
 	harness.Check(w.t, err)
