@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
@@ -69,6 +70,19 @@ type Machine struct {
 	// Guess says which port the source has chosen for the service "http" among several, and how to
 	// choose one. 'firebreak status' shows it as a warning, once for the app. It raises no alarm.
 	Guess string
+
+	// OnIPv6, if set, is the description that counts on a host whose address is IPv6. It has the same ID.
+	// A source sets it if a port has another number in each address family.
+	OnIPv6 *Machine
+}
+
+// at returns the description that counts on a host with an IP address. If that is unknown, it prefers a valid one.
+func (m *Machine) at(address string) *Machine {
+	unknown := address == "" && m.Err != nil
+	if m.OnIPv6 != nil && (unknown || strings.Contains(address, ":")) {
+		return m.OnIPv6
+	}
+	return m
 }
 
 // ErrDisabled is the Err of a machine that its source leaves out on purpose. Unlike a machine that the
@@ -115,7 +129,7 @@ const (
 	Pending // its checks have no result yet: a machine that has started keeps the health that it had
 )
 
-// equal reports whether two descriptions are the same, apart from Output, Err, Keep, KeepPrefix, Ignored and Guess.
+// equal reports whether two descriptions are the same, apart from Output, Err, Keep, KeepPrefix, Ignored, Guess and OnIPv6.
 func (m *Machine) equal(o *Machine) bool {
 	sameWeight := m.Weight == o.Weight || m.Weight != nil && o.Weight != nil && *m.Weight == *o.Weight
 	return m.ID == o.ID && m.App == o.App &&

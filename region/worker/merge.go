@@ -33,7 +33,7 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		if (i+1)%mergeStep == 0 {
 			h.meanwhile()
 		}
-		m := &s.list[i]
+		m := s.list[i].at(h.place.address)
 		id := ids[i]
 		if _, seen := listed[id]; seen || s.disproved[id] {
 			continue

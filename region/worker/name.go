@@ -120,9 +120,10 @@ func (h *host) appNames(s *sourceState) appNames {
 		}
 	}
 	for i := range s.list {
-		switch name := s.list[i].App; {
-		case s.list[i].Err != nil:
-		case h.strictNames && !s.list[i].Keep && AppName(name) != name: // it is left out, so it keeps no app
+		m := s.list[i].at(h.place.address)
+		switch name := m.App; {
+		case m.Err != nil:
+		case h.strictNames && !m.Keep && AppName(name) != name: // it is left out, so it keeps no app
 		case inUse[name]:
 			names.add(name, published)
 		case AppName(name) == name:

@@ -18,3 +18,22 @@ func TestEmptyObjectIsPublishedAsTheNodeShowsIt(t *testing.T) {
 		}
 	})
 }
+
+func TestAHostPublishesTheDescriptionOfItsAddressFamily(t *testing.T) {
+	for address, want := range map[string]uint32{"10.0.0.5": 32771, "fd00::5": 32770} {
+		play(t, func(s *scene) {
+			m := worker.Machine{ID: "m", App: "web", Services: []worker.Service{{Port: 32771}}}
+			m.OnIPv6 = &worker.Machine{ID: "m", App: "web", Services: []worker.Service{{Port: 32770}}}
+			local := (&source{}).set(m).Source()
+			local.Local = true
+			s.startWith(worker.Config{Address: address}, local)
+			var got []uint32
+			for _, row := range s.node.Rows() {
+				got = append(got, row.Services[0].Port)
+			}
+			if len(got) != 1 || got[0] != want {
+				s.Errorf("a host at %s publishes the ports %v, want %d", address, got, want)
+			}
+		})
+	}
+}

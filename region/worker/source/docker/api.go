@@ -52,6 +52,8 @@ func (s *summary) String() string {
 type container struct {
 	asked   time.Time // just before the request
 	bridges bridges   // set only if mayBindBridge
+	podman  bool      // Podman runs it
+	ipv6    bool      // describe it for a host whose address is IPv6
 
 	ID    string
 	Name  string

@@ -37,5 +37,5 @@ func (e engine) bridges(ctx context.Context, routed string) (bridges, error) {
 
 // mayBindBridge reports whether a port of the container is bound to an address that may be a bridge's.
 func (c *container) mayBindBridge() bool {
-	return slices.ContainsFunc(c.bindings(), func(b binding) bool { return b.public() && !b.host.Addr().IsUnspecified() })
+	return slices.ContainsFunc(c.allBindings(), func(b binding) bool { return b.public() && !b.host.Addr().IsUnspecified() })
 }

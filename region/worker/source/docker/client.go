@@ -158,6 +158,7 @@ func (e engine) containers(ctx context.Context) (all []summary, err error) {
 
 func (e engine) inspect(ctx context.Context, id string) (c container, err error) {
 	c.asked = time.Now()
+	c.podman = e.podman
 	err = e.decode(ctx, "/containers/"+id+"/json", nil, &c)
 	if statusOf(err) == http.StatusInternalServerError {
 		// Podman answers so for a container that is removed during the request. Now it is 404.

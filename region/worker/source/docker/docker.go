@@ -166,8 +166,8 @@ func (s *source) machines() []worker.Machine {
 	var out []worker.Machine
 	now := time.Now()
 	for _, known := range s.known {
-		if m := known.report(now); m.ID != "" {
-			m.EndsWithBoot = true
+		if m := known.report(known.machine, now); m.ID != "" {
+			m.OnIPv6 = new(known.report(known.onIPv6, now))
 			out = append(out, m)
 		}
 	}

@@ -24,6 +24,7 @@ type entry struct {
 	id, name string
 	summary  string         // what the last list said about it
 	machine  worker.Machine // from the last inspection that succeeded; zero if there is no machine
+	onIPv6   worker.Machine // the same for a host whose address is IPv6
 	stop     stop
 
 	queued, inspecting bool
@@ -32,9 +33,8 @@ type entry struct {
 	retry              time.Time     // zero means that none is planned
 }
 
-// report returns the machine to list, which has no ID if there is none.
-func (e *entry) report(now time.Time) worker.Machine {
-	m := e.machine
+// report returns one of the entry's machines as it is listed. It has no ID if there is none.
+func (e *entry) report(m worker.Machine, now time.Time) worker.Machine {
 	m.State = e.stop.state(now)
 	switch {
 	case m.State != worker.Running: // a signal counts even if the inspection fails
@@ -44,6 +44,7 @@ func (e *entry) report(now time.Time) worker.Machine {
 		err := fmt.Errorf("%w: if \"docker inspect %s\" fails too, restart or remove the container", e.err, e.name)
 		m = worker.Machine{ID: e.name, Err: err, Keep: true}
 	}
+	m.EndsWithBoot = true
 	return m
 }
 
@@ -97,6 +98,8 @@ func (s *source) apply(result inspection) {
 	case s.known[e.id] != e: // it has ended since
 	case err == nil && alive(c.State.Status) && s.cfg.considers(c.Config.Labels):
 		e.name, e.machine, e.err, e.pause = strings.TrimPrefix(c.Name, "/"), s.cfg.machine(c), nil, 0
+		c.ipv6 = true
+		e.onIPv6 = s.cfg.machine(c)
 		e.stop.update(c)
 	case err != nil && statusOf(err) != http.StatusNotFound:
 		e.err, e.pause = err, min(max(2*e.pause, firstRetry), compareAfter)

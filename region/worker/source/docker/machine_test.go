@@ -154,7 +154,7 @@ func TestWhereAContainerIsReached(t *testing.T) {
 		want    string
 	}{
 		{nil, "[] [{http 32768 tcp}]"},
-		{[]string{withPorts("80/tcp :: 1080")}, "[] [{http 1080 tcp}]"},
+		{[]string{withPorts("80/tcp :: 1080")}, "a: its address is IPv4, but its port 80 is not published for IPv4: run it with -p 0.0.0.0::80"},
 		{[]string{withPorts("80/tcp  1080")}, "[] [{http 1080 tcp}]"},
 		{[]string{withPorts("80/tcp 2001:db8::1 1080")}, "[2001:db8::1] [{http 1080 tcp}]"},
 		{[]string{withPorts("80/tcp 127.0.0.1 1080")}, "[127.0.0.1] [{http 1080 tcp}]"},
@@ -175,7 +175,7 @@ func TestWhereAContainerIsReached(t *testing.T) {
 		{[]string{routed}, "[198.51.100.2 2001:db8::2] [{http 8080 tcp}]"},
 		{[]string{routed, withPorts("9090/tcp 0.0.0.0 ")}, "2001:db8::2] [{http 9090 tcp}]"},
 		{[]string{withPorts("9090/tcp 0.0.0.0 ")}, "set the key 'docker.network' to the container's network"},
-		{[]string{withPorts("80/tcp 0.0.0.0 ", "80/tcp :: 1080")}, "[] [{http 1080 tcp}]"},
+		{[]string{withPorts("80/tcp :: ", "80/tcp 0.0.0.0 1080")}, "[] [{http 1080 tcp}]"},
 		{[]string{routed, withPorts()}, "2001:db8::2] [{http 8080 tcp} {tcp-9090 9090 tcp}]"},
 		{[]string{routed, withLabels(".app=a", ".port=7")}, "2001:db8::2] [{http 7 tcp}]"},
 		{[]string{onHost, withPorts()}, "[] [{http 8080 tcp} {tcp-9090 9090 tcp}]"},

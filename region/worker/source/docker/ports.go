@@ -49,26 +49,35 @@ func (b binding) public() bool { return !b.host.Addr().IsLoopback() && !b.bridge
 // Docker in the gateway mode "routed".
 func (b binding) direct() bool { return b.host.Port() == 0 }
 
-// rank is lowest for the binding to prefer. Docker publishes a port once for IPv4 and once for IPv6,
-// and not always under the same number.
-func (b binding) rank() int {
-	switch ip := b.host.Addr(); {
+// coversFamily reports whether the port is open at all IPv6 addresses of the host, or else at all IPv4 addresses.
+func (b binding) coversFamily(ipv6 bool) bool {
+	return b.host.Addr().IsUnspecified() && b.host.Addr().Is6() == ipv6 && !b.direct()
+}
+
+// rank is lowest for the binding to prefer on a host whose address is of a family.
+func (b binding) rank(ipv6 bool) int {
+	switch {
 	case b.direct():
 		return 5
 	case b.bridge:
 		return 4
-	case ip == netip.IPv4Unspecified():
+	case !b.public():
+		return 3
+	case b.coversFamily(ipv6):
 		return 0
-	case ip == netip.IPv6Unspecified():
-		return 1
-	case b.public():
+	case b.host.Addr().IsUnspecified():
 		return 2
 	}
-	return 3
+	return 1
 }
 
 // bindings returns the best binding of each published port.
 func (c *container) bindings() []binding {
+	return slices.CompactFunc(c.allBindings(), func(a, b binding) bool { return a.inside == b.inside })
+}
+
+// allBindings returns the bindings by port, and the best of each port first.
+func (c *container) allBindings() []binding {
 	var all []binding
 	for key, published := range c.NetworkSettings.Ports {
 		inside, ok := parsePort(key)
@@ -81,9 +90,32 @@ func (c *container) bindings() []binding {
 		}
 	}
 	slices.SortFunc(all, func(a, b binding) int {
-		return cmp.Or(a.inside.compare(b.inside), cmp.Compare(a.rank(), b.rank()), a.host.Compare(b.host))
+		return cmp.Or(a.inside.compare(b.inside), cmp.Compare(a.rank(c.ipv6), b.rank(c.ipv6)), a.host.Compare(b.host))
 	})
-	return slices.CompactFunc(all, func(a, b binding) bool { return a.inside == b.inside })
+	return all
+}
+
+// numberAt returns the number of a binding's port at an address of the host. An invalid address means the worker's.
+// Docker publishes a port once for each address family, and a number may lead to another container in the other
+// family. Podman has one binding for both.
+func (c *container) numberAt(address netip.Addr, b binding) (int, error) {
+	if c.podman || !b.host.Addr().IsUnspecified() {
+		return int(b.host.Port()), nil
+	}
+	ipv6 := c.ipv6
+	if address.IsValid() {
+		ipv6 = address.Is6()
+	}
+	for _, other := range c.allBindings() {
+		if other.inside == b.inside && other.coversFamily(ipv6) {
+			return int(other.host.Port()), nil
+		}
+	}
+	family, all := "IPv4", "0.0.0.0"
+	if ipv6 {
+		family, all = "IPv6", "[::]"
+	}
+	return 0, fmt.Errorf("its address is %s, but its port %v is not published for %[1]s: run it with -p %[3]s::%[2]v", family, b.inside, all)
 }
 
 // sockets returns where other hosts reach the container. No address means the host's. named has the
@@ -153,7 +185,7 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 	}
 	named = withDefaults(named, c.usablePorts(network))
 	var address netip.Addr
-	var services []worker.Service
+	chosen := map[string]binding{} // by service
 	for _, name := range inOrder(named) {
 		p := named[name]
 		i := slices.IndexFunc(bindings, func(b binding) bool { return b.inside == p })
@@ -172,7 +204,15 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 			}
 			address = ip
 		}
-		services = append(services, worker.Service{Name: name, Port: int(host.Port()), Protocol: p.protocol})
+		chosen[name] = bindings[i]
+	}
+	var services []worker.Service
+	for _, name := range inOrder(named) {
+		number, err := c.numberAt(address, chosen[name])
+		if err != nil {
+			return nil, nil, err
+		}
+		services = append(services, worker.Service{Name: name, Port: number, Protocol: named[name].protocol})
 	}
 	if !address.IsValid() {
 		return nil, services, nil
