@@ -82,8 +82,8 @@ func (n *Node) assemble(start *reseed.Start) error {
 	n.openUnwritable(rows)
 	reader := &machinequery.Reader{Region: cfg.Region, Worker: cfg.Node, Boot: cfg.Boot, Store: n.db, Index: n.hub}
 	n.standIn = standin.New(standin.Config{
-		Self: cfg.Node, Ledger: rows, Index: n.hub, Machines: reader.Machines,
-		Doubts: n.daemons.Doubts, OnWrite: n.handovers.AskForList, Logger: n.log,
+		Self: cfg.Node, Ledger: rows, Machines: reader.Machines,
+		IsSilent: n.daemons.IsSilent, OnWrite: n.handovers.AskForList, Logger: n.log,
 	})
 	n.assembleAppMonitors(reader)
 	clocks := &clock.Peers{Mesh: n.mesh, Now: cfg.Now, Frozen: n.control.FreezeEgress}

@@ -100,7 +100,6 @@ func (n *Node) openLive() (err error) {
 func (n *Node) openHub() (err error) {
 	n.hub, err = watch.New(watch.Config{
 		Region: n.cfg.Region, Worker: n.cfg.Node, Boot: n.cfg.Boot, OneHost: n.cfg.gossipsOnLoopback(), Store: n.db,
-		DisplacedFile: filepath.Join(n.cfg.Data, "displaced.json"), OnDisplacing: n.probes.WriteSoon,
 		OnEntry: func(e store.Entry) {
 			n.status.CountChange()
 			n.probes.OnEntry(e)

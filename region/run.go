@@ -80,7 +80,6 @@ func (n *Node) serve(ctx context.Context) error {
 	start("daemon", n.afterLoad(n.daemons.Run))
 	start("stand-in for the daemon", n.afterLoad(n.standIn.Run))
 	start("state as a replica", n.afterLoad(n.replicaState.Run))
-	start("displaced machines", n.afterLoad(n.hub.SaveDisplaced))
 	start("removal of old evictions", func(ctx context.Context) error {
 		return evict.KeepPruning(ctx, n.db, n.log, func() bool { return n.gateway.Load() && n.readiness.IsFit() })
 	})

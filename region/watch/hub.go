@@ -51,21 +51,15 @@ import (
 
 // Config configures a hub.
 type Config struct {
-	Region        fleet.Region
-	Worker        fleet.Worker // of this node
-	Boot          string       // of this node's host; empty means that no machine ends with it
-	DisplacedFile string       // keeps the displaced machines over a restart: see Hub.SaveDisplaced
-	OneHost       bool         // the whole region runs on this host, so its workers share loopback addresses
-	Store         store.Store
-	OnEntry       func(store.Entry)     // called with each entry after the hub has applied it; may be nil
-	Logger        *slog.Logger          // nil discards
-	Metrics       prometheus.Registerer // nil leaves metrics unregistered
-	Progress      func()                // called regularly while Run makes progress, for the watchdog; may be nil
-
-	// OnDisplacing is called when a machine of this worker displaces another worker's. The node must
-	// then write its probe, so that it counts as the later of the two if it falls silent too. It must
-	// not block, and may be nil.
-	OnDisplacing func()
+	Region   fleet.Region
+	Worker   fleet.Worker // of this node
+	Boot     string       // of this node's host; empty means that no machine ends with it
+	OneHost  bool         // the whole region runs on this host, so its workers share loopback addresses
+	Store    store.Store
+	OnEntry  func(store.Entry)     // called with each entry after the hub has applied it; may be nil
+	Logger   *slog.Logger          // nil discards
+	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+	Progress func()                // called regularly while Run makes progress, for the watchdog; may be nil
 }
 
 // Hub follows a store and notifies sessions. Safe for concurrent use.
@@ -75,15 +69,12 @@ type Hub struct {
 	// Set by New, then constant.
 	cfg         Config
 	metrics     *metrics
-	restored    []machineindex.Displacement // from Config.DisplacedFile
-	ready       chan struct{}               // closed once the index is loaded
-	historyLock chan struct{}               // capacity 1; held while the history is extended from the store
+	ready       chan struct{} // closed once the index is loaded
+	historyLock chan struct{} // capacity 1; held while the history is extended from the store
 
-	positionChanged  Broadcast // fired when position changes
-	displacedChanged Broadcast // fired when a machine of any worker is displaced, or no longer is
-	displacedHere    Broadcast // see DisplacedHere
-	restoreChanged   Broadcast // see OwnRestore
-	suspectsSet      Broadcast // fired after each SetSuspects
+	positionChanged Broadcast // fired when position changes
+	restoreChanged  Broadcast // see OwnRestore
+	suspectsSet     Broadcast // fired after each SetSuspects
 
 	// Guarded by mu.
 	position     store.Position
@@ -119,7 +110,6 @@ func New(cfg Config) (*Hub, error) {
 	h.machineCache.mu, h.rowCache.mu = &h.mu, &h.mu
 	h.replicas = h.newReplicaSet()
 	h.restore.returned = map[fleet.Worker]bool{}
-	h.restored = h.readDisplaced()
 	return h, nil
 }
 
@@ -165,6 +155,7 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 	}
 	defer snap.Close()
 	r, workers := machineindex.New(), map[fleet.Worker]table.Worker{}
+	heard := map[fleet.Worker]int64{}
 	replicas := h.newReplicaSet()
 	now := time.Now()
 	scan := func(name string, take func(store.Row) error) {
@@ -185,7 +176,8 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 		return err
 	})
 	scan(table.Probe, func(row store.Row) error {
-		r.SetHeard(table.ProbeOf(row))
+		w, at := table.ProbeOf(row)
+		heard[w] = at
 		return nil
 	})
 	scan(table.Workers, func(row store.Row) error {
@@ -209,16 +201,9 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 	for _, app := range slices.Concat(h.machineIndex.Apps(), r.Apps()) { // including apps whose rows are gone
 		h.changedApps[app] = true
 	}
-	var displaced []machineindex.Key
-	if first {
-		displaced = h.machineIndex.Restore(h.restored)
-	}
-	displaced = append(displaced, r.Inherit(h.machineIndex)...)
+	r.Inherit(h.machineIndex)
 	h.machineIndex, h.workers, h.position = r, workers, snap.Position()
-	h.loadRestore()
-	for _, w := range h.unmetWorkers() {
-		h.suspectIfUnmet(w)
-	}
+	h.loadRestore(heard)
 	open, was := r.OpenHandovers(), h.handoverSince
 	h.handoverSince = map[fleet.MachineID]time.Time{}
 	for id := range open {
@@ -235,7 +220,10 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 	for _, l := range h.appLists {
 		h.compareApps(l, wake)
 	}
-	h.queueDisplaced(displaced, wake)
+	h.displaceDead(h.suspects, wake)
+	for _, w := range h.unmetWorkers() {
+		h.suspectIfUnmet(w)
+	}
 	h.mu.Unlock()
 	h.wakeSessions(wake)
 	h.countsChanged.Fire()
@@ -342,6 +330,7 @@ func (h *Hub) WaitPosition(ctx context.Context, p store.Position) error {
 // SetSuspects sets the workers whose nodes are dead or restarting. It releases h.mu
 // between workers, because the failure of many nodes concerns most machines.
 func (h *Hub) SetSuspects(now map[fleet.Worker]evidence.Node) {
+	h.update(func(wake wakeups) { h.displaceDead(now, wake) })
 	h.mu.Lock()
 	changed := map[fleet.Worker]evidence.Node{}
 	maps.Copy(changed, now)

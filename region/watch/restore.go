@@ -3,9 +3,11 @@ package watch
 import (
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
@@ -18,9 +20,10 @@ import (
 // A worker has returned if its row acknowledges the restore, or if its probe is later than the restore. Its
 // node writes both after the traits.
 type restore struct {
-	here     int64                 // the latest restore in which this node took part, in Unix milliseconds; 0 if none
-	at       int64                 // the latest of here and those that workers acknowledge
-	returned map[fleet.Worker]bool // empty while at is 0
+	here     int64                  // the latest restore in which this node took part, in Unix milliseconds; 0 if none
+	at       int64                  // the latest of here and those that workers acknowledge
+	returned map[fleet.Worker]bool  // empty while at is 0
+	heard    map[fleet.Worker]int64 // when each worker last wrote its probe, by its own clock
 }
 
 func (r *restore) awaits(w fleet.Worker) bool { return r.at != 0 && !r.returned[w] }
@@ -89,7 +92,8 @@ func (h *Hub) raiseRestore(at int64, wake wakeups) {
 }
 
 // loadRestore takes the state from rows that were just loaded. h.mu must be held.
-func (h *Hub) loadRestore() {
+func (h *Hub) loadRestore(heard map[fleet.Worker]int64) {
+	h.restore.heard = heard
 	at := h.restore.at
 	for _, w := range h.workers {
 		at = max(at, w.RestoreState().SeenAt)
@@ -114,7 +118,7 @@ func (h *Hub) countReturned(at int64) {
 }
 
 func (h *Hub) hasReturned(w fleet.Worker) bool {
-	return h.restore.at != 0 && max(h.workers[w].RestoreState().SeenAt, h.machineIndex.Heard(w)) >= h.restore.at
+	return h.restore.at != 0 && max(h.workers[w].RestoreState().SeenAt, h.restore.heard[w]) >= h.restore.at
 }
 
 // setReturned reports whether it has changed anything.
@@ -131,6 +135,19 @@ func (h *Hub) setReturned(w fleet.Worker, returned bool) bool {
 		h.suspectsSum -= hash
 	}
 	return true
+}
+
+func (h *Hub) applyProbe(c store.Change, wake wakeups) {
+	if c.New != nil {
+		w, at := table.ProbeOf(c.New)
+		w = fleet.Worker(strings.Clone(string(w))) // a row's strings share the memory of its record
+		h.restore.heard[w] = at
+		h.updateReturned(w, wake)
+	} else if cols, err := c.Key.Columns(); err == nil && len(cols) == 1 {
+		w := fleet.Worker(cols[0].Data)
+		delete(h.restore.heard, w)
+		h.updateReturned(w, wake)
+	}
 }
 
 // updateReturned must be called when a worker's row or probe has changed. h.mu must be held.

@@ -58,14 +58,12 @@ func (h *host) weighDoubts(now time.Time) {
 
 // finding judges what the daemon knows about an unconfirmed machine. arrivals is the result of that method.
 func (e *entry) finding(arrivals map[evidence.Socket]uint64, now time.Time) evidence.Finding {
-	found := evidence.Evidence{
+	isTaken := func(s evidence.Socket) bool { return arrivals[s] > e.confirmed }
+	return evidence.Judge(evidence.Evidence{
 		Silence: evidence.SilenceOf(now.Sub(e.doubt.since)), PortClosed: e.doubt.portClosed,
 		Terminating: e.given.State == Terminating, KeepsPort: e.source.Shared,
-	}
-	if slices.ContainsFunc(evidence.SocketsOf(e.want), func(s evidence.Socket) bool { return arrivals[s] > e.confirmed }) {
-		found.Rival = evidence.Newcomer
-	}
-	return evidence.Judge(found)
+		Taken: slices.ContainsFunc(evidence.SocketsOf(e.want), isTaken),
+	})
 }
 
 // endDoubt gives a machine its rank back, once its source has described it.

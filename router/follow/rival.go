@@ -12,7 +12,13 @@ import (
 // is not ready, the reader keeps their machines. Both maps have only machines of short-lived hosts.
 type rivals[A any] struct {
 	unlisted map[evidence.Socket][]unlisted[A] // the source lacks them; they may have gone or returned since
-	tenants  map[evidence.Socket]evidence.Tenant
+	tenants  map[evidence.Socket]tenant
+}
+
+// tenant is the app and the worker of a confirmed machine.
+type tenant struct {
+	app    fleet.App
+	worker fleet.Worker
 }
 
 type unlisted[A any] struct {
@@ -26,10 +32,10 @@ func (r *Region[A, R]) noteTenant(app A, k Key, row R) {
 		return
 	}
 	if r.rivals.tenants == nil {
-		r.rivals.tenants = map[evidence.Socket]evidence.Tenant{}
+		r.rivals.tenants = map[evidence.Socket]tenant{}
 	}
 	for _, s := range row.Sockets() {
-		r.rivals.tenants[s] = evidence.Tenant{App: app.Name(), Worker: k.Worker}
+		r.rivals.tenants[s] = tenant{app.Name(), k.Worker}
 		r.displaceAt(s)
 	}
 }
@@ -54,13 +60,12 @@ func (r *Region[A, R]) noteUnlisted(app A, k Key) {
 
 // displaceAt removes the unlisted machines at a socket, if a machine of another app and worker has it.
 func (r *Region[A, R]) displaceAt(s evidence.Socket) {
-	tenant, taken := r.rivals.tenants[s]
+	by, taken := r.rivals.tenants[s]
 	if !taken {
 		return
 	}
 	for _, u := range r.rivals.unlisted[s] {
-		found := evidence.OfUnlisted(evidence.Tenant{App: u.app.Name(), Worker: u.key.Worker}, tenant)
-		if evidence.Judge(found) == evidence.Dead && r.IsDoubted(u.app, u.key) {
+		if by.app != u.app.Name() && by.worker != u.key.Worker && r.IsDoubted(u.app, u.key) {
 			delete(r.doubts[u.app.Marks()].words, u.key)
 			u.app.Marks().spend(u.key.Worker)
 			u.app.Remove(u.key, true)

@@ -26,13 +26,13 @@ import (
 type Evidence struct {
 	Silence Silence // of its source, daemon or node
 	Node    Node
-	Rival   Rival
 
 	BootOver    bool // it ends with its host's boot, and the host has rebooted or is shutting down
 	Restored    bool // its row is from a checkpoint, and its daemon has not listed it since
 	Terminating bool // it has got its stop signal
 	KeepsPort   bool // the silence does not suggest that its port is free: it is a pod, or only its daemon is silent
 	PortClosed  bool // its own host has seen its port close
+	Taken       bool // a confirmed machine of another app has its address and port
 
 	// The catalog sets these fields from its probes.
 	ShortLived          bool          // its host is short-lived
@@ -71,17 +71,6 @@ const (
 	NodeExpired         // it is down, and its short-lived host is not expected back
 )
 
-// Rival is another machine at the same address and port, whose worker was heard later.
-type Rival uint8
-
-// The rivals.
-const (
-	NoRival  Rival = iota
-	Resident       // it is of another app, and may have shared the port all along, as virtual hosts do
-	Newcomer       // it is of another app, and has taken the port since the machine was confirmed
-	Twin           // it is another worker's copy of the same machine
-)
-
 // Judge returns the worst finding that the evidence supports.
 func Judge(e Evidence) Finding {
 	switch {
@@ -110,10 +99,8 @@ func (e Evidence) isDead() bool {
 		return true
 	case e.Silence == NoSilence: // its worker knows better than the evidence below
 		return false
-	case e.Rival == Newcomer, e.Rival == Twin, e.Rival == Resident && e.Silence == Lasting:
-		return true
 	case e.Terminating && (e.Silence == Lasting || !e.KeepsPort):
 		return true
 	}
-	return e.PortClosed
+	return e.PortClosed || e.Taken
 }

@@ -35,12 +35,9 @@ func TestJudge(t *testing.T) {
 		"its host refuses after a silence": {of{RefusedAfterSilence: true}, evidence.Gone},
 		"it is from a checkpoint":          {of{Restored: true}, evidence.Kept},
 		"its own host sees its port close": {of{Silence: brief, PortClosed: true}, evidence.Gone},
-		"its source knows better":          {of{PortClosed: true, Terminating: true, Rival: evidence.Newcomer}, evidence.Serves},
+		"its source knows better":          {of{PortClosed: true, Terminating: true, Taken: true}, evidence.Serves},
 		"it stops unseen":                  {of{Silence: brief, Terminating: true}, evidence.Gone},
-		"another app takes its port":       {of{Silence: brief, Rival: evidence.Newcomer}, evidence.Gone},
-		"a virtual host restarts":          {of{Silence: brief, Rival: evidence.Resident}, evidence.Serves},
-		"a virtual host stays away":        {of{Silence: lasting, Rival: evidence.Resident}, evidence.Gone},
-		"a live worker has it too":         {of{Silence: brief, Rival: evidence.Twin}, evidence.Gone},
+		"another app takes its port":       {of{Silence: brief, Taken: true}, evidence.Gone},
 		"its host has rebooted":            {of{BootOver: true}, evidence.Gone},
 	} {
 		if got := evidence.Judge(tt.evidence); got.Verdict() != tt.want {
@@ -59,7 +56,7 @@ func TestTheEvidenceOfProbesCanBeJudgedAlone(t *testing.T) {
 		region := evidence.Evidence{
 			Silence:  evidence.Silence(rapid.IntRange(0, int(evidence.Lasting)).Draw(t, "silence")),
 			Node:     evidence.Node(rapid.IntRange(0, int(evidence.NodeExpired)).Draw(t, "node")),
-			Rival:    evidence.Rival(rapid.IntRange(0, int(evidence.Twin)).Draw(t, "rival")),
+			Taken:    rapid.Bool().Draw(t, "taken"),
 			BootOver: rapid.Bool().Draw(t, "boot"), Restored: rapid.Bool().Draw(t, "restored"), PortClosed: rapid.Bool().Draw(t, "closed"),
 		}
 		all := region

@@ -56,7 +56,7 @@ func Reason(e Evidence) string {
 	switch {
 	case e.BootOver:
 		return "its host has rebooted or is shutting down"
-	case found == Dead && e.Rival != NoRival:
+	case found == Dead && e.Taken:
 		return "another machine has its address and port"
 	case found == Silent && e.Node == NodeRestarting:
 		return "its node is restarting"

@@ -21,7 +21,7 @@ func OfTraits(m *regionv1.Machine, traits *trait.Traits) Evidence {
 	e.Restored = m.GetState() != regionv1.MachineState_MACHINE_STATE_ENDED && traits.Restored
 	if m.GetDisplacedBy() != "" {
 		e.Silence = Lasting
-		e.Rival = Newcomer
+		e.Taken = true
 	}
 	return e
 }

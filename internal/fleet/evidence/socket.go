@@ -3,7 +3,6 @@ package evidence
 import (
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -32,21 +31,4 @@ func SocketsOf(m *regionv1.Machine) (all []Socket) {
 		}
 	}
 	return all
-}
-
-// Tenant is the app and the worker of a machine at a socket.
-type Tenant struct {
-	App    fleet.App
-	Worker fleet.Worker
-}
-
-// OfUnlisted returns the evidence about a machine that a reader keeps although its region does not list
-// it, when the region confirms another machine at the same socket. That happens after a region has lost
-// all its short-lived hosts: the new nodes have no rows of the earlier ones, so only readers see both.
-func OfUnlisted(kept, confirmed Tenant) Evidence {
-	e := Evidence{Silence: Lasting}
-	if kept.App != confirmed.App && kept.Worker != confirmed.Worker {
-		e.Rival = Newcomer
-	}
-	return e
 }

@@ -25,16 +25,3 @@ func TestOnlyUDPIsAnotherSocketAtTheSamePort(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyAnotherAppOnAnotherWorkerDisplacesAnUnlistedMachine(t *testing.T) {
-	kept := evidence.Tenant{App: "shop", Worker: "w1"}
-	for confirmed, want := range map[evidence.Tenant]evidence.Finding{
-		{App: "blog", Worker: "w2"}: evidence.Dead,
-		{App: "shop", Worker: "w2"}: evidence.Silent,
-		{App: "blog", Worker: "w1"}: evidence.Silent,
-	} {
-		if got := evidence.Judge(evidence.OfUnlisted(kept, confirmed)); got != want {
-			t.Errorf("beside %v: %v, want %v", confirmed, got, want)
-		}
-	}
-}

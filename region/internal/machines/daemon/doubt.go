@@ -1,48 +1,15 @@
 package daemon
 
-import (
-	"maps"
-	"slices"
-	"time"
-
-	"github.com/firebreak-dev/firebreak/internal/fleet"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-)
+import "time"
 
 // hungAfter is how long a daemon that has promised heartbeats may send none.
 const hungAfter = 3 * time.Second
 
-// Doubts says which machines of sources nobody confirms. The zero value means none.
-type Doubts struct {
-	Silent  bool                     // all: the daemon is gone, or hangs
-	Sources []string                 // those of these sources, which fail
-	Missing map[fleet.MachineID]bool // these, which their source no longer lists
-}
-
-// Equal reports whether both name the same machines in the same way.
-func (d Doubts) Equal(o Doubts) bool {
-	return d.Silent == o.Silent && slices.Equal(d.Sources, o.Sources) && maps.Equal(d.Missing, o.Missing)
-}
-
-// Doubts returns the present doubts.
-func (r *Registry) Doubts() Doubts {
+// IsSilent reports whether the daemon is gone, or hangs.
+func (r *Registry) IsSilent() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.silence() > 0 {
-		return Doubts{Silent: true}
-	}
-	d := Doubts{Missing: map[fleet.MachineID]bool{}}
-	for _, p := range r.problems {
-		switch p.GetKind() {
-		case regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS:
-			d.Sources = append(d.Sources, p.GetSource())
-		case regionv1.ProblemKind_PROBLEM_KIND_MISSING:
-			for _, id := range p.GetMachines() {
-				d.Missing[fleet.MachineID(id)] = true
-			}
-		}
-	}
-	return d
+	return r.silence() > 0
 }
 
 // silence returns for how long the worker has had no daemon that works, or 0. It is called with r.mu held.

@@ -5,42 +5,35 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
 )
 
 func TestDaemonIsSilentWhileItIsGoneOrMissesItsHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRegistry(nil)
-		expect := func(when string, want daemon.Doubts) {
+		expect := func(when string, want bool) {
 			t.Helper()
-			if got := r.Doubts(); !got.Equal(want) {
-				t.Errorf("%s: %+v, want %+v", when, got, want)
+			if got := r.IsSilent(); got != want {
+				t.Errorf("%s: %t, want %t", when, got, want)
 			}
 		}
-		expect("at the start", daemon.Doubts{Silent: true})
+		expect("at the start", true)
 		disconnect := connect(t, r, true)
 		time.Sleep(time.Hour)
-		expect("a daemon that has promised no heartbeats", daemon.Doubts{})
+		expect("a daemon that has promised no heartbeats", false)
 		disconnect()
-		expect("it has left", daemon.Doubts{Silent: true})
+		expect("it has left", true)
 
 		if _, err := r.Connect(&regionv1.InstructionsRequest{Exclusive: true, Heartbeat: true}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)
-		expect("one heartbeat is late", daemon.Doubts{})
+		expect("one heartbeat is late", false)
 		time.Sleep(2 * time.Second)
-		expect("it hangs", daemon.Doubts{Silent: true})
-		err := r.Report([]*regionv1.Problem{
-			{Kind: regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS, Source: "consul"},
-			{Kind: regionv1.ProblemKind_PROBLEM_KIND_MISSING, Source: "files", Machines: []string{"a"}},
-			{Kind: regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY, Source: "docker", Machines: []string{"b"}},
-		})
-		if err != nil {
+		expect("it hangs", true)
+		if err := r.Report(nil); err != nil {
 			t.Fatal(err)
 		}
-		expect("it reports", daemon.Doubts{Sources: []string{"consul"}, Missing: map[fleet.MachineID]bool{"a": true}})
+		expect("it reports", false)
 	})
 }

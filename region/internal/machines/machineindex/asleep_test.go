@@ -22,7 +22,7 @@ func TestASleepingMachineHoldsNoSocket(t *testing.T) {
 	r := newRegion()
 	r.follow(r.Put(sleeper("a", "shop")).Displaced)
 	r.do("started a/api 80")
-	r.do("lasting a")
+	r.do("dead a")
 	r.follow(r.Put(sleeper("b", "web")).Displaced)
 	r.tick()
 	if got := r.displaced(t); len(got) > 0 {

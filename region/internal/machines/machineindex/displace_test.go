@@ -26,18 +26,15 @@ func at(sockets ...string) machineindex.Sockets {
 	return machineindex.SocketsOf(m, false)
 }
 
-// region plays a script against the index of the worker "self". It also follows the reported changes.
+// region plays a script against an index. It also follows the reported changes.
 type region struct {
 	*machineindex.Index
-	workers  map[fleet.Worker]machineindex.Doubt
-	machines map[fleet.MachineID]machineindex.Doubt
-	told     map[machineindex.Key]bool
+	dead map[fleet.Worker]bool
+	told map[machineindex.Key]bool
 }
 
 func newRegion() *region {
-	r := &region{machineindex.New(), map[fleet.Worker]machineindex.Doubt{}, map[fleet.MachineID]machineindex.Doubt{}, map[machineindex.Key]bool{}}
-	r.tick()
-	return r
+	return &region{machineindex.New(), map[fleet.Worker]bool{}, map[machineindex.Key]bool{}}
 }
 
 func (r *region) follow(changed []machineindex.Key) {
@@ -46,17 +43,13 @@ func (r *region) follow(changed []machineindex.Key) {
 	}
 }
 
-func (r *region) tick() {
-	r.follow(r.SetDoubts(machineindex.Doubts{Self: "self", Workers: maps.Clone(r.workers), Machines: maps.Clone(r.machines)}))
-}
+func (r *region) tick() { r.follow(r.SetDead(maps.Clone(r.dead))) }
 
-var doubts = map[string]machineindex.Doubt{"returning": machineindex.Returning, "brief": machineindex.Brief, "lasting": machineindex.Lasting}
-
-// do runs "started WORKER/APP PORT…" with any state, "DOUBT WORKER", "DOUBT self/APP", "heard WORKER
-// TIME" or "tick". A machine's id is WORKER/APP.
+// do runs "started WORKER/APP PORT…" with any state, "dead WORKER", "back WORKER" or "tick". A machine's id
+// is WORKER/APP.
 func (r *region) do(step string) {
 	words := append(strings.Fields(step), "")
-	worker, app, isMachine := strings.Cut(words[1], "/")
+	worker, app, _ := strings.Cut(words[1], "/")
 	switch state := claim.ParseState(words[0]); {
 	case state != 0:
 		var sockets []string
@@ -65,12 +58,10 @@ func (r *region) do(step string) {
 		}
 		r.follow(r.Set(row(worker, words[1], app, state), at(sockets...)).Displaced)
 		return
-	case words[0] == "heard":
-		r.SetHeard(fleet.Worker(worker), int64(words[2][0]))
-	case isMachine:
-		r.machines[fleet.MachineID(words[1])] = doubts[words[0]]
-	case words[0] != "tick":
-		r.workers[fleet.Worker(worker)] = doubts[words[0]]
+	case words[0] == "dead":
+		r.dead[fleet.Worker(worker)] = true
+	case words[0] == "back":
+		delete(r.dead, fleet.Worker(worker))
 	}
 	r.tick()
 }
@@ -78,7 +69,7 @@ func (r *region) do(step string) {
 func (r *region) displaced(t *testing.T) (ids []string) {
 	t.Helper()
 	for _, k := range r.AllKeys() {
-		_, is := r.DisplacedBy(k)
+		is := r.DisplacedBy(k) != ""
 		if is {
 			ids = append(ids, string(k.ID))
 		}
@@ -91,31 +82,22 @@ func (r *region) displaced(t *testing.T) (ids []string) {
 
 func TestASocketBelongsToWhoeverIsConfirmedThere(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
-		"virtual hosts":                     {"started a/api 80; started b/web 80", ""},
-		"new host with a dead one's IP":     {"started a/api 80; lasting a; starting b/web 80", "a/api"},
-		"before the death is noticed":       {"started a/api 80; started b/web 80; lasting a", "a/api"},
-		"the dead host's row comes late":    {"lasting a; started self/web 80; started a/api 80; tick", "a/api"},
-		"one of two ports":                  {"started a/api 80 90; lasting a; started b/web 90", "a/api"},
-		"another port":                      {"started a/api 80; lasting a; started b/web 81", ""},
-		"an ended machine holds nothing":    {"started a/api 80; ended b/web 80; lasting a", ""},
-		"virtual hosts of a dead worker":    {"started a/api 80; started a/web 80; lasting a", ""},
-		"a restart beside a virtual host":   {"started a/api 80; started b/web 80; brief a; stopping b/web 80", ""},
-		"a newcomer during a restart":       {"started a/api 80; brief a; started b/web 80", "a/api"},
-		"the newcomer ends":                 {"started a/api 80; lasting a; started b/web 80; ended b/web 80; lasting c", "a/api"},
-		"the newcomer's node stops":         {"heard a 2; heard b 1; started a/api 80; lasting a; started b/web 80; lasting b", "a/api"},
-		"both are silent from the start":    {"heard a 2; heard b 1; lasting a; lasting b; started a/api 80; started b/web 80; tick", "b/web"},
-		"it has only just returned":         {"started a/api 80; lasting a; started b/web 80; returning a", "a/api"},
-		"it returns and writes":             {"started a/api 80; lasting a; started b/web 80; returning a; started a/api 80", ""},
-		"it has returned":                   {"started a/api 80; lasting a; started b/web 80; confirmed a", ""},
-		"a twin, which then ends":           {"started a/web 80; started b/web 80; brief a; ended b/web 80", "a/web"},
-		"a twin that starts":                {"started a/web 80; lasting a; starting b/web 80", ""},
-		"a twin that has started":           {"started a/web 80; lasting a; starting b/web 80; started b/web 80", "a/web"},
-		"the same app with more ports":      {"started a/web 80 90; started b/web 80; lasting a", ""},
-		"the last twin stays":               {"started a/web 80; started b/web 80; lasting b; lasting a", "b/web"},
-		"own machine and a newcomer":        {"started self/api 80; brief self/api; started self/web 80", "self/api"},
-		"own virtual hosts":                 {"started self/api 80; started self/web 80; lasting self/api", ""},
-		"own machine and another worker's":  {"started self/web 80; started self/api 80; started b/web 80; lasting self/api", "self/api"},
-		"own machine, which its twin keeps": {"started self/web 80; started b/web 80; lasting self/web", ""},
+		"virtual hosts":                  {"started a/api 80; started b/web 80", ""},
+		"new host with a dead one's IP":  {"started a/api 80; dead a; starting b/web 80", "a/api"},
+		"before the death is noticed":    {"started a/api 80; started b/web 80; dead a", "a/api"},
+		"the dead host's row comes late": {"dead a; started b/web 80; started a/api 80; tick", "a/api"},
+		"one of two ports":               {"started a/api 80 90; dead a; started b/web 90", "a/api"},
+		"another port":                   {"started a/api 80; dead a; started b/web 81", ""},
+		"the same app":                   {"started a/web 80; dead a; started b/web 80", ""},
+		"the same app, and then another": {"started a/web 80; dead a; started b/web 80; started b/api 80", "a/web"},
+		"an ended machine holds nothing": {"started a/api 80; ended b/web 80; dead a", ""},
+		"virtual hosts of a dead worker": {"started a/api 80; started a/web 80; dead a", ""},
+		"the newcomer ends":              {"started a/api 80; dead a; started b/web 80; ended b/web 80; dead c", "a/api"},
+		"the newcomer's node stops":      {"started a/api 80; dead a; started b/web 80; dead b", "a/api"},
+		"a late row leaves it in place":  {"started a/api 80; dead a; started b/web 80; stopping a/api 80", "a/api"},
+		"a late row moves it":            {"started a/api 80; dead a; started b/web 80; started a/api 81", ""},
+		"a late row has moved it before": {"started a/api 80; dead a; started a/api 81; started b/web 80", ""},
+		"it has returned":                {"started a/api 80; dead a; started b/web 80; back a", ""},
 	} {
 		r := newRegion()
 		for step := range strings.SplitSeq(c.script, "; ") {
@@ -123,38 +105,6 @@ func TestASocketBelongsToWhoeverIsConfirmedThere(t *testing.T) {
 		}
 		if got := strings.Join(r.displaced(t), " "); got != c.want {
 			t.Errorf("%s: displaced %q, want %q", name, got, c.want)
-		}
-	}
-}
-
-// If all daemons stop, each node takes the rows of the others for confirmed.
-func TestWorkersThatPublishTheSameVirtualHostsKeepThem(t *testing.T) {
-	r := newRegion()
-	for _, worker := range []string{"self", "b", "c"} {
-		r.do("started " + worker + "/api 80")
-		r.do("started " + worker + "/web 80")
-	}
-	r.do("lasting self/api")
-	r.do("lasting self/web")
-	if got := r.displaced(t); len(got) > 0 {
-		t.Errorf("displaced %v", got)
-	}
-}
-
-func TestACopyThatWasTakenOverIsNoTwin(t *testing.T) {
-	old := row("a", "m", "web", claim.Started)
-	current := row("b", "m", "web", claim.Started)
-	current.Epoch = 2
-	for _, oldComesLate := range []bool{false, true} {
-		r := newRegion()
-		r.Set(current, at("192.0.2.1:80"))
-		if oldComesLate {
-			r.do("brief b")
-		}
-		r.follow(r.Set(old, at("192.0.2.1:80")).Displaced)
-		r.do("brief b")
-		if got := r.displaced(t); len(got) > 0 {
-			t.Errorf("the old copy comes late: %v; displaced %v", oldComesLate, got)
 		}
 	}
 }
@@ -167,7 +117,7 @@ func TestNoDeadWorkerKeepsAConfirmedSocketAndNoConfirmedMachineIsDisplaced(t *te
 		for range 40 {
 			worker := pick("a", "b", "c")
 			if rng.IntN(3) == 0 {
-				r.do(pick("confirmed", "returning", "brief", "lasting") + " " + worker)
+				r.do(pick("back", "dead") + " " + worker)
 			} else {
 				id, state, port := worker+"/"+pick("api", "web", "db"), pick("starting", "started", "ended"), pick("1", "2")
 				r.do(state + " " + id + " " + port)
@@ -178,13 +128,13 @@ func TestNoDeadWorkerKeepsAConfirmedSocketAndNoConfirmedMachineIsDisplaced(t *te
 			r.tick()
 			displaced := r.displaced(t)
 			for id, port := range ports {
-				doubt, is := r.workers[fleet.Worker(id[:1])], slices.Contains(displaced, id)
-				if is && doubt == machineindex.Confirmed {
+				dead, is := r.dead[fleet.Worker(id[:1])], slices.Contains(displaced, id)
+				if is && !dead {
 					t.Fatalf("seed %d: %s is confirmed and displaced", seed, id)
 				}
 				for other, taken := range ports {
-					confirmed := r.workers[fleet.Worker(other[:1])] == machineindex.Confirmed
-					if !is && doubt == machineindex.Lasting && confirmed && taken == port && other[1:] != id[1:] {
+					confirmed := !r.dead[fleet.Worker(other[:1])]
+					if !is && dead && confirmed && taken == port && other[1:] != id[1:] {
 						t.Fatalf("seed %d: %s is served at the socket of %s", seed, id, other)
 					}
 				}
@@ -211,41 +161,22 @@ func TestLoopbackAndUDPAreOtherSockets(t *testing.T) {
 	}
 }
 
-func BenchmarkSetDoubts(b *testing.B) {
+func BenchmarkSetDead(b *testing.B) {
 	for _, silent := range []int{1, 1000} {
 		b.Run(fmt.Sprintf("rows=100000/silent=%d", silent), func(b *testing.B) {
-			x, workers := machineindex.New(), map[fleet.Worker]machineindex.Doubt{}
+			x, workers := machineindex.New(), map[fleet.Worker]bool{}
 			for i := range 100_000 {
 				w := i % 1000
 				x.Set(row(fmt.Sprint("w", w), fmt.Sprint("m", i), fmt.Sprint("app", i%900), claim.Started), at(fmt.Sprintf("10.0.%d.%d:%d", w/250, w%250, i/1000)))
 				if w < silent {
-					workers[fleet.Worker(fmt.Sprint("w", w))] = machineindex.Lasting
+					workers[fleet.Worker(fmt.Sprint("w", w))] = true
 				}
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				x.SetDoubts(machineindex.Doubts{Workers: workers})
-				x.SetDoubts(machineindex.Doubts{})
+				x.SetDead(workers)
+				x.SetDead(nil)
 			}
 		})
-	}
-}
-
-func TestANodeThatStartsHidesADisplacedMachineFromTheStart(t *testing.T) {
-	doubts := machineindex.Doubts{Self: "self", Workers: map[fleet.Worker]machineindex.Doubt{machineindex.Unlisted: machineindex.Lasting}}
-	empty, loaded := machineindex.New(), machineindex.New()
-	empty.SetDoubts(doubts)
-	loaded.Set(row("dead", "old", "api", claim.Started), at("192.0.2.1:80"))
-	loaded.Set(row("new", "new", "billing", claim.Started), at("192.0.2.1:80"))
-	loaded.SetHeard("dead", 1)
-	loaded.SetHeard("new", 2)
-	changed := loaded.Inherit(empty)
-	old := machineindex.Key{Worker: "dead", ID: "old"}
-	if _, displaced := loaded.DisplacedBy(old); !displaced {
-		t.Error("the dead host's machine is shown")
-	}
-	changed = append(changed, loaded.SetDoubts(doubts)...)
-	if !slices.Equal(changed, []machineindex.Key{old}) {
-		t.Errorf("the first changes are %v, want %v", changed, old)
 	}
 }

@@ -1,6 +1,6 @@
 // Package machineindex indexes the machines of a region in memory: it finds row keys by app,
 // worker and machine id, counts the current claims of each app, and finds the machines whose
-// address belongs to another now: see Doubt. The rows themselves are read from the store.
+// address belongs to another now: see SetDead. The rows themselves are read from the store.
 package machineindex
 
 import (
@@ -67,7 +67,7 @@ func New() *Index {
 		excluded:  map[*entry]bool{},
 		failing:   map[Key]bool{},
 
-		displacement: displacement{heard: map[fleet.Worker]int64{}, displaced: map[Key]Key{}},
+		displacement: displacement{displaced: map[Key]fleet.MachineID{}},
 	}
 }
 

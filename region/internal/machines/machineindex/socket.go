@@ -66,12 +66,3 @@ func (s Sockets) all() iter.Seq[socket] {
 		}
 	}
 }
-
-func (s Sockets) has(wanted socket) bool {
-	for own := range s.all() {
-		if own == wanted {
-			return true
-		}
-	}
-	return false
-}

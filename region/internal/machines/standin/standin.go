@@ -1,16 +1,14 @@
-// Package standin looks after the machines of this worker that their source cannot confirm. It
+// Package standin looks after the machines of this worker while its daemon is silent. It
 // touches only machines with the trait Verify.
 //
-// While the daemon is silent, a StandIn does what the daemon does for a source that fails: it runs
+// A StandIn does what the daemon does for a source that fails: it runs
 // each machine's check, withdraws a machine whose port has closed, and marks the others as
-// unconfirmed after a minute. Whether the daemon is silent or its source, it withdraws a machine
-// that another has displaced, because only the node sees the machines of other workers.
+// unconfirmed after a minute.
 package standin
 
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -22,7 +20,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/machine"
@@ -40,21 +37,13 @@ type Ledger interface {
 	Amend(context.Context, func(*machine.Input) bool) (ledger.Written, error)
 }
 
-// Index is the part of the node's index that a StandIn uses.
-type Index interface {
-	SetDoubtedMachines(map[fleet.MachineID]machineindex.Doubt)
-	DisplacedBy(machineindex.Key) fleet.MachineID
-	DisplacedHere() <-chan struct{}
-}
-
 // Config configures a StandIn. All fields are required.
 type Config struct {
 	Self     fleet.Worker
 	Ledger   Ledger
-	Index    Index
 	Machines func(context.Context, []machineindex.Key) ([]*regionv1.Machine, error)
-	Doubts   func() daemon.Doubts
-	OnWrite  func() // called after a write, so that the daemon reads the rows again
+	IsSilent func() bool // reports whether the daemon is gone, or hangs
+	OnWrite  func()      // called after a write, so that the daemon reads the rows again
 	Logger   *slog.Logger
 }
 
@@ -62,11 +51,10 @@ type Config struct {
 type StandIn struct {
 	// Set by New, then constant.
 	cfg   Config
-	wake  chan struct{} // capacity 1; the doubts or the rows may have changed
+	wake  chan struct{} // capacity 1; the daemon or the rows may have changed
 	found chan struct{} // capacity 1; a watch has new evidence
 
 	// Owned by Run.
-	doubted map[fleet.MachineID]machineindex.Doubt
 	watches map[fleet.MachineID]*watch // empty unless the daemon is silent
 	tasks   sync.WaitGroup
 }
@@ -82,23 +70,22 @@ func (s *StandIn) Changed() { wakeup.Send(s.wake) }
 // Run looks after the machines until ctx ends.
 func (s *StandIn) Run(ctx context.Context) error {
 	defer s.tasks.Wait()
-	var last daemon.Doubts
+	wasSilent := false
 	for due := true; ; {
-		displaced := s.cfg.Index.DisplacedHere()
 		pause := time.Second
-		if doubts := s.cfg.Doubts(); due || len(s.doubted) > 0 || !doubts.Equal(last) {
-			err := s.round(ctx, doubts)
+		if silent := s.cfg.IsSilent(); due || len(s.watches) > 0 || silent != wasSilent {
+			err := s.round(ctx, silent)
 			if err != nil && ctx.Err() == nil {
-				s.cfg.Logger.Debug("cannot look after the machines that their source does not confirm", "err", err)
+				s.cfg.Logger.Debug("cannot look after the machines of a silent daemon", "err", err)
 			}
-			due, last = err != nil, doubts
-			pause *= time.Duration(1 + len(s.doubted)/machinesPerSecond)
+			due = err != nil
+			wasSilent = silent
+			pause *= time.Duration(1 + len(s.watches)/machinesPerSecond)
 		}
 		select {
 		case <-s.wake:
 			due = true
 		case <-s.found:
-		case <-displaced:
 		case <-beat.Next(pause):
 		case <-ctx.Done():
 			return nil
@@ -107,22 +94,15 @@ func (s *StandIn) Run(ctx context.Context) error {
 }
 
 // round finds the unconfirmed machines, and writes what is known of them.
-func (s *StandIn) round(ctx context.Context, doubts daemon.Doubts) error {
-	rows, err := s.unconfirmedRows(ctx, doubts)
+func (s *StandIn) round(ctx context.Context, silent bool) error {
+	rows, err := s.unconfirmedRows(ctx, silent)
 	if err != nil {
 		return err
 	}
-	s.doubted = map[fleet.MachineID]machineindex.Doubt{}
-	for id, row := range rows {
-		if s.doubted[id] = machineindex.Brief; trait.Of(row.Metadata).Unconfirmed || doubts.Missing[id] {
-			s.doubted[id] = machineindex.Lasting
-		}
-	}
-	s.cfg.Index.SetDoubtedMachines(s.doubted)
-	s.followWatches(ctx, rows, doubts.Silent)
+	s.followWatches(ctx, rows)
 	due := false
 	for id, row := range rows {
-		due = due || s.displacedBy(id) != "" || s.watches[id].differsFrom(row)
+		due = due || s.watches[id].differsFrom(row)
 	}
 	if !due {
 		return nil
@@ -134,8 +114,8 @@ func (s *StandIn) round(ctx context.Context, doubts daemon.Doubts) error {
 	return err
 }
 
-func (s *StandIn) unconfirmedRows(ctx context.Context, doubts daemon.Doubts) (map[fleet.MachineID]*regionv1.Machine, error) {
-	if doubts.Equal(daemon.Doubts{}) {
+func (s *StandIn) unconfirmedRows(ctx context.Context, silent bool) (map[fleet.MachineID]*regionv1.Machine, error) {
+	if !silent {
 		return nil, nil
 	}
 	ids, err := s.cfg.Ledger.Verified(ctx)
@@ -149,29 +129,19 @@ func (s *StandIn) unconfirmedRows(ctx context.Context, doubts daemon.Doubts) (ma
 	rows, err := s.cfg.Machines(ctx, keys)
 	out := map[fleet.MachineID]*regionv1.Machine{}
 	for i, row := range rows {
-		traits := trait.Of(row.GetMetadata())
-		serves := claim.StateOf(row) == claim.Started || claim.StateOf(row) == claim.Stopping && traits.Terminating
-		if serves && (doubts.Silent || doubts.Missing[ids[i]] || slices.Contains(doubts.Sources, traits.Source)) {
+		terminates := claim.StateOf(row) == claim.Stopping && trait.Of(row.GetMetadata()).Terminating
+		if claim.StateOf(row) == claim.Started || terminates {
 			out[ids[i]] = row
 		}
 	}
 	return out, err
 }
 
-func (s *StandIn) displacedBy(id fleet.MachineID) fleet.MachineID {
-	return s.cfg.Index.DisplacedBy(machineindex.Key{Worker: s.cfg.Self, ID: id})
-}
-
 // amend changes a row to what is known of its machine. A daemon that has come back knows better.
 func (s *StandIn) amend(in *machine.Input) bool {
 	m := &in.Machine
-	if by := s.displacedBy(m.ID); by != "" {
-		s.cfg.Logger.Warn("withdrawing an unconfirmed machine, because another has its address and port", "machine", m.ID, "other", by)
-		m.State = claim.Ended
-		return true
-	}
 	w := s.watches[m.ID]
-	if w == nil || m.State != claim.StateOf(w.row) || !s.cfg.Doubts().Silent {
+	if w == nil || m.State != claim.StateOf(w.row) || !s.cfg.IsSilent() {
 		return false
 	}
 	found := w.results()

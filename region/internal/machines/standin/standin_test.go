@@ -17,7 +17,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/standin"
@@ -25,16 +24,14 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// node is the rest of a node, in memory. A machine is displaced if it is doubted and taken.
+// node is the rest of a node, in memory. Its daemon is silent at first.
 type node struct {
 	wrote chan struct{}
 
-	mu      sync.Mutex
-	rows    map[fleet.MachineID]machine.Input
-	doubts  daemon.Doubts
-	doubted map[fleet.MachineID]machineindex.Doubt
-	taken   fleet.MachineID
-	reads   int
+	mu     sync.Mutex
+	rows   map[fleet.MachineID]machine.Input
+	silent bool
+	reads  int
 }
 
 func (n *node) with(f func()) {
@@ -71,31 +68,16 @@ func (n *node) machines(_ context.Context, keys []machineindex.Key) (out []*regi
 	return out, nil
 }
 
-func (n *node) SetDoubtedMachines(d map[fleet.MachineID]machineindex.Doubt) {
-	n.with(func() { n.doubted = d })
-}
-
-func (n *node) DisplacedHere() <-chan struct{} { return nil }
-
-func (n *node) DisplacedBy(k machineindex.Key) (by fleet.MachineID) {
-	n.with(func() {
-		if k.ID == n.taken && n.doubted[k.ID] != machineindex.Confirmed {
-			by = "newcomer"
-		}
-	})
-	return by
-}
-
-func start(t *testing.T, doubts daemon.Doubts, rows ...machine.Input) *node {
-	n := &node{wrote: make(chan struct{}, 100), rows: map[fleet.MachineID]machine.Input{}, doubts: doubts}
+func start(t *testing.T, rows ...machine.Input) *node {
+	n := &node{wrote: make(chan struct{}, 100), rows: map[fleet.MachineID]machine.Input{}, silent: true}
 	for _, in := range rows {
 		n.rows[in.Machine.ID] = in
 	}
 	s := standin.New(standin.Config{
-		Self: "w1", Ledger: n, Index: n, Machines: n.machines, Logger: slog.New(slog.DiscardHandler),
-		Doubts: func() (d daemon.Doubts) {
-			n.with(func() { d = n.doubts })
-			return d
+		Self: "w1", Ledger: n, Machines: n.machines, Logger: slog.New(slog.DiscardHandler),
+		IsSilent: func() (silent bool) {
+			n.with(func() { silent = n.silent })
+			return silent
 		},
 		OnWrite: func() { n.wrote <- struct{}{} },
 	})
@@ -114,11 +96,11 @@ func started(id fleet.MachineID, traits trait.Traits, services ...table.Service)
 
 func TestMachinesOfASilentDaemonAreMarkedOnceAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := start(t, daemon.Doubts{Silent: true}, started("a", trait.Traits{Source: "docker"}))
+		n := start(t, started("a", trait.Traits{Source: "docker"}))
 		time.Sleep(50 * time.Second)
-		n.with(func() { n.doubts = daemon.Doubts{} })
+		n.with(func() { n.silent = false })
 		time.Sleep(2 * time.Second)
-		n.with(func() { n.doubts = daemon.Doubts{Silent: true} })
+		n.with(func() { n.silent = true })
 		if time.Sleep(55 * time.Second); len(n.wrote) > 0 {
 			t.Errorf("two short absences have changed the row: %v", n.snapshot())
 		}
@@ -134,7 +116,7 @@ func TestATerminatingMachineOutlastsARestartOfItsDaemonButNotAMinute(t *testing.
 	synctest.Test(t, func(t *testing.T) {
 		in := started("a", trait.Traits{Source: "kubernetes", Shared: true, Terminating: true})
 		in.Machine.State = claim.Stopping
-		n := start(t, daemon.Doubts{Silent: true}, in)
+		n := start(t, in)
 		time.Sleep(55 * time.Second)
 		if len(n.wrote) > 0 {
 			t.Errorf("a brief silence has changed the row: %v", n.snapshot())
@@ -146,31 +128,9 @@ func TestATerminatingMachineOutlastsARestartOfItsDaemonButNotAMinute(t *testing.
 	})
 }
 
-func TestOnlyAnUnconfirmedMachineIsWithdrawnForAnother(t *testing.T) {
-	for name, c := range map[string]struct {
-		doubts daemon.Doubts
-		want   claim.State
-	}{
-		"confirmed":            {daemon.Doubts{}, claim.Started},
-		"another source fails": {daemon.Doubts{Sources: []string{"docker"}}, claim.Started},
-		"its source fails":     {daemon.Doubts{Sources: []string{"consul"}}, claim.Ended},
-		"it is missing":        {daemon.Doubts{Missing: map[fleet.MachineID]bool{"a": true}}, claim.Ended},
-		"its daemon is silent": {daemon.Doubts{Silent: true}, claim.Ended},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			n := start(t, c.doubts, started("a", trait.Traits{Source: "consul"}))
-			n.with(func() { n.taken = "a" })
-			time.Sleep(2 * time.Second)
-			if got := n.snapshot()["a"].Machine.State; got != c.want {
-				t.Errorf("%s: it is %v, want %v", name, got, c.want)
-			}
-		})
-	}
-}
-
 func TestAWorkerWithoutADaemonReadsItsRowsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := start(t, daemon.Doubts{Silent: true})
+		n := start(t)
 		time.Sleep(time.Hour)
 		n.with(func() {
 			if n.reads != 1 {
@@ -184,7 +144,7 @@ func TestMachineOfASilentDaemonKeepsItsCheckAndEndsWithItsPort(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	port := table.Service{Port: uint32(server.Listener.Addr().(*net.TCPAddr).Port)}
-	n := start(t, daemon.Doubts{Silent: true}, started("a", trait.Traits{Check: "http:/healthz interval=100ms timeout=1m"}, port))
+	n := start(t, started("a", trait.Traits{Check: "http:/healthz interval=100ms timeout=1m"}, port))
 	<-n.wrote
 	if in := n.snapshot()["a"]; in.Health != claim.Failing || trait.Of(in.Machine.Metadata).Result != "HTTP 404" {
 		t.Errorf("its port is open, its check fails, and it is %v", in)

@@ -31,16 +31,16 @@ type results struct {
 	result check.Result // zero until the check has a new one
 }
 
-// followWatches starts and stops watches, so that each row has one if the daemon is silent.
-func (s *StandIn) followWatches(ctx context.Context, rows map[fleet.MachineID]*regionv1.Machine, silent bool) {
+// followWatches starts and stops watches, so that each row has one.
+func (s *StandIn) followWatches(ctx context.Context, rows map[fleet.MachineID]*regionv1.Machine) {
 	for id, w := range s.watches {
-		if !silent || rows[id] == nil {
+		if rows[id] == nil {
 			w.stop()
 			delete(s.watches, id)
 		}
 	}
 	for id, row := range rows {
-		if silent && s.watches[id] == nil {
+		if s.watches[id] == nil {
 			s.watches[id] = s.startWatch(ctx, row, len(rows))
 		}
 	}
@@ -84,11 +84,8 @@ func (w *watch) finding() evidence.Finding {
 	})
 }
 
-// differsFrom reports whether a row lacks something that the watch knows. w may be nil.
+// differsFrom reports whether a row lacks something that the watch knows.
 func (w *watch) differsFrom(row *regionv1.Machine) bool {
-	if w == nil {
-		return false
-	}
 	finding := w.finding()
 	status := w.results().result.Status
 	return finding.Verdict() == evidence.Gone || finding == evidence.Silent && !trait.IsUnconfirmed(row.Metadata) ||

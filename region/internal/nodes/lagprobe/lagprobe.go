@@ -66,7 +66,6 @@ type Prober struct {
 	written     prometheus.Counter
 	propagation prometheus.Histogram
 	failed      chan struct{} // capacity 1; receives after a failed write of the daemon
-	wanted      chan struct{} // capacity 1; see WriteSoon
 	stopped     chan struct{} // closed by Stop
 
 	once          sync.Once // closes stopped
@@ -93,7 +92,6 @@ func New(cfg Config) *Prober {
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),
 		failed:  make(chan struct{}, 1),
-		wanted:  make(chan struct{}, 1),
 		stopped: make(chan struct{}),
 	}
 }
@@ -107,9 +105,6 @@ func (p *Prober) PeerChanged(_ mesh.Peer, connected bool) {
 		p.interruptions.connected()
 	}
 }
-
-// WriteSoon has the next probe written within a second. It never blocks.
-func (p *Prober) WriteSoon() { wakeup.Send(p.wanted) }
 
 // Stop ends the periodic writes.
 func (p *Prober) Stop() { p.once.Do(func() { close(p.stopped) }) }
@@ -177,9 +172,6 @@ func (p *Prober) waitUntilDue(ctx context.Context, pause time.Duration) bool {
 			return false
 		case <-p.failed:
 			timer.Reset(min(pause, probeRetryInterval) - time.Since(since))
-		case <-p.wanted:
-			pause = min(pause, time.Second)
-			timer.Reset(pause - time.Since(since))
 		case <-timer.C:
 			return true
 		}

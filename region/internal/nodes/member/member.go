@@ -6,7 +6,6 @@ package member
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"sync"
 	"time"
 
@@ -21,16 +20,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
-	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // During meetingGrace after its start, a node takes no worker for dead whose node it has not met yet.
 // Such a worker counts as restarting, unless membership says that its node is alive.
 const meetingGrace = 5 * time.Second
-
-// A node that has come back needs up to returnTime to correct the rows that it left.
-const returnTime = 5 * time.Second
 
 // An update of the suspects looks at all peers. So the pause between two grows with their number.
 // Watches wait for the updates of the first second, so those have meetingPause at most.
@@ -44,7 +39,6 @@ type Index interface {
 	Owners() []fleet.Worker
 	Workers() []table.Worker
 	SetSuspects(map[fleet.Worker]evidence.Node)
-	SetSilentWorkers(map[fleet.Worker]machineindex.Doubt)
 	SetAlive(map[fleet.Worker]bool)
 }
 
@@ -71,8 +65,6 @@ type Tracker struct {
 	cfg           Config
 	suspectsGauge prometheus.Gauge
 	wake          chan struct{} // capacity 1; receives after a peer has changed
-
-	lastSuspect map[fleet.Worker]time.Time // owned by Run; of the workers that were suspect within returnTime
 
 	mu            sync.Mutex           // taken before the index's lock
 	everConnected map[record.Node]bool // connected at least once since this node started
@@ -103,7 +95,6 @@ func (o observedState) nodeState() evidence.Node {
 // New returns a tracker. Call Run to start it. It tells the index at once that no other node has been
 // met, so that the index hides displaced machines, and vouches for no other worker, from its first answer on.
 func New(cfg Config) *Tracker {
-	cfg.Index.SetSilentWorkers(map[fleet.Worker]machineindex.Doubt{machineindex.Unlisted: machineindex.Lasting})
 	cfg.Index.SetAlive(map[fleet.Worker]bool{cfg.Self: true})
 	return &Tracker{
 		cfg: cfg,
@@ -113,7 +104,6 @@ func New(cfg Config) *Tracker {
 				"Start the node, or run 'firebreak leave' if it will not come back.",
 		}),
 		wake:          make(chan struct{}, 1),
-		lastSuspect:   map[fleet.Worker]time.Time{},
 		everConnected: map[record.Node]bool{},
 		connected:     map[record.Node]bool{},
 		states:        map[record.Node]observedState{},
@@ -145,10 +135,10 @@ func (t *Tracker) Run(ctx context.Context) error {
 		if changed {
 			t.recordStates(t.cfg.Peers())
 		}
-		suspects, met := t.suspects()
-		t.cfg.Index.SetSilentWorkers(t.doubts(suspects, met))
+		settled := time.Since(t.cfg.Started) > meetingGrace
+		suspects := t.suspects(settled)
 		expired := t.markExpired(suspects)
-		t.cfg.Index.SetAlive(t.alive(met))
+		t.cfg.Index.SetAlive(t.alive(settled))
 		unwritable := t.markUnwritable(suspects)
 		t.cfg.Index.SetSuspects(suspects)
 		t.suspectsGauge.Set(float64(len(suspects) - expired - unwritable))
@@ -173,9 +163,9 @@ func (t *Tracker) pause() time.Duration {
 	return min(longest, time.Duration(len(t.states))*pausePerPeer)
 }
 
-// alive returns the argument of Index.SetAlive. met is the result of suspects.
-func (t *Tracker) alive(met map[record.Node]bool) map[fleet.Worker]bool {
-	if met == nil {
+// alive returns the argument of Index.SetAlive. settled says that meetingGrace is over.
+func (t *Tracker) alive(settled bool) map[fleet.Worker]bool {
+	if settled {
 		return nil
 	}
 	out := map[fleet.Worker]bool{t.cfg.Self: true}
@@ -215,16 +205,12 @@ func (t *Tracker) stateAge(p mesh.Peer) time.Duration {
 	return 0
 }
 
-// suspects returns the workers whose nodes are not up. During meetingGrace, it also returns those that
-// this node has met, and only they can be suspect. Afterwards met is nil.
-func (t *Tracker) suspects() (out map[fleet.Worker]evidence.Node, met map[record.Node]bool) {
-	settled := time.Since(t.cfg.Started) > meetingGrace
+// suspects returns the workers whose nodes are not up. During meetingGrace, only those that this node
+// has met can be suspect.
+func (t *Tracker) suspects(settled bool) map[fleet.Worker]evidence.Node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out = map[fleet.Worker]evidence.Node{}
-	if !settled {
-		met = maps.Clone(t.everConnected)
-	}
+	out := map[fleet.Worker]evidence.Node{}
 	for _, w := range t.cfg.Index.Owners() {
 		switch state := t.states[record.Node(w)].nodeState(); {
 		case w == t.cfg.Self:
@@ -233,7 +219,7 @@ func (t *Tracker) suspects() (out map[fleet.Worker]evidence.Node, met map[record
 			out[w] = state
 		}
 	}
-	return out, met
+	return out
 }
 
 // markExpired marks the workers whose hosts are retired, and counts those whose hosts have expired. A
@@ -254,8 +240,7 @@ func (t *Tracker) markExpired(suspects map[fleet.Worker]evidence.Node) (count in
 	return count
 }
 
-// markUnwritable marks the workers whose nodes run and cannot write, and counts them. Call it after doubts:
-// such a worker still vouches for its machines, so no other machine displaces them.
+// markUnwritable marks the workers whose nodes run and cannot write, and counts them.
 func (t *Tracker) markUnwritable(suspects map[fleet.Worker]evidence.Node) (count int) {
 	for _, w := range t.cfg.Unwritable() {
 		if suspects[w] == evidence.NodeUp {
@@ -264,30 +249,6 @@ func (t *Tracker) markUnwritable(suspects map[fleet.Worker]evidence.Node) (count
 		}
 	}
 	return count
-}
-
-// doubts returns the workers whose nodes do not confirm their machines. One that this node has not met
-// counts, so that a restart of this node does not bring back a displaced machine.
-func (t *Tracker) doubts(suspects map[fleet.Worker]evidence.Node, met map[record.Node]bool) map[fleet.Worker]machineindex.Doubt {
-	out := map[fleet.Worker]machineindex.Doubt{}
-	if met != nil {
-		out[machineindex.Unlisted] = machineindex.Lasting
-	}
-	for node := range met {
-		out[fleet.Worker(node)] = machineindex.Confirmed
-	}
-	maps.DeleteFunc(t.lastSuspect, func(_ fleet.Worker, at time.Time) bool { return time.Since(at) > returnTime })
-	for w := range t.lastSuspect {
-		out[w] = machineindex.Returning
-	}
-	for w, state := range suspects {
-		t.lastSuspect[w] = time.Now()
-		out[w] = machineindex.Lasting
-		if state == evidence.NodeRestarting {
-			out[w] = machineindex.Brief
-		}
-	}
-	return out
 }
 
 // ConnectedCount returns the number of connected peers.

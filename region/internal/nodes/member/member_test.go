@@ -12,7 +12,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
-	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -25,20 +24,15 @@ func (owners) SetSuspects(map[fleet.Worker]evidence.Node) {}
 
 func (owners) SetAlive(map[fleet.Worker]bool) {}
 
-func (owners) SetSilentWorkers(map[fleet.Worker]machineindex.Doubt) {}
-
 // lastUpdate is an index that keeps what it is told.
 type lastUpdate struct {
 	owners
 	suspects map[fleet.Worker]evidence.Node
-	doubts   map[fleet.Worker]machineindex.Doubt
 }
 
 func (u *lastUpdate) SetSuspects(s map[fleet.Worker]evidence.Node) { u.suspects = s }
 
-func (u *lastUpdate) SetSilentWorkers(d map[fleet.Worker]machineindex.Doubt) { u.doubts = d }
-
-func TestANodeThatCannotWriteIsSuspectButStillVouchesForItsMachines(t *testing.T) {
+func TestANodeThatCannotWriteIsSuspect(t *testing.T) {
 	index := &lastUpdate{owners: owners{"self", "full", "dead"}}
 	tracker := New(Config{
 		Self: "self", Index: index, Tick: func() {}, Expired: func(record.Node) bool { return false },
@@ -54,9 +48,6 @@ func TestANodeThatCannotWriteIsSuspectButStillVouchesForItsMachines(t *testing.T
 	if !maps.Equal(index.suspects, want) {
 		t.Errorf("the suspects are %v, want %v", index.suspects, want)
 	}
-	if got := slices.Collect(maps.Keys(index.doubts)); !slices.Equal(got, []fleet.Worker{"dead"}) {
-		t.Errorf("the machines of %q can be displaced", got)
-	}
 }
 
 func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
@@ -68,8 +59,7 @@ func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
 		}
 		tracker := New(Config{Self: "self", Started: time.Now(), Index: index, Peers: func() []mesh.Peer { return peers }})
 		suspects := func() map[fleet.Worker]evidence.Node {
-			out, _ := tracker.suspects()
-			return out
+			return tracker.suspects(time.Since(tracker.cfg.Started) > meetingGrace)
 		}
 		expect := func(when string, want ...fleet.Worker) {
 			t.Helper()
@@ -94,42 +84,14 @@ func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
 	})
 }
 
-func TestMachinesAreDoubtedUntilTheirNodeHasBeenBackForAWhile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		tracker := New(Config{Self: "self", Started: time.Now(), Index: owners{"self", "peer"}})
-		expect := func(state mesh.State, want machineindex.Doubt) {
-			t.Helper()
-			tracker.recordStates([]mesh.Peer{{Node: "peer", State: state}})
-			got := tracker.doubts(tracker.suspects())
-			doubt, listed := got["peer"]
-			if !listed {
-				doubt = got[machineindex.Unlisted]
-			}
-			if doubt != want {
-				t.Errorf("%s: the doubts are %v, want %v for the peer", state.Name(), got, want)
-			}
-		}
-		expect(mesh.Alive, machineindex.Lasting) // it has not been met
-		tracker.PeerChanged(mesh.Peer{Node: "peer"}, true)
-		expect(mesh.Alive, machineindex.Confirmed)
-		expect(mesh.Restarting, machineindex.Brief)
-		expect(mesh.Dead, machineindex.Lasting)
-		expect(mesh.Alive, machineindex.Returning)
-		time.Sleep(returnTime + time.Second)
-		expect(mesh.Alive, machineindex.Confirmed)
-	})
-}
-
 func TestAStartingNodeVouchesOnlyForNodesThatMembershipCallsAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tracker := New(Config{Self: "self", Started: time.Now(), Index: owners{"self", "alive", "dead", "unknown"}})
 		tracker.recordStates([]mesh.Peer{{Node: "alive", State: mesh.Alive}, {Node: "dead", State: mesh.Dead}})
-		_, met := tracker.suspects()
-		if got := tracker.alive(met); !got["self"] || !got["alive"] || got["dead"] || got["unknown"] {
+		if got := tracker.alive(false); !got["self"] || !got["alive"] || got["dead"] || got["unknown"] {
 			t.Errorf("at the start: %v", got)
 		}
-		time.Sleep(meetingGrace + time.Second)
-		if _, met = tracker.suspects(); tracker.alive(met) != nil {
+		if tracker.alive(true) != nil {
 			t.Error("the start has not ended")
 		}
 	})

@@ -4,7 +4,6 @@ package wrongapp
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -99,19 +98,6 @@ func (c *cluster) scaleDown(working ...*publisher) (ended []*program) {
 	return ended
 }
 
-// stop stops a publisher. Its rows yield to those of the others, which name the same pods.
-func (c *cluster) stop(p *publisher) {
-	c.t.Helper()
-	routes := routesTo([]*publisher{p}, c.pods...)
-	c.release(routes...)
-	p.stop()
-	others := slices.DeleteFunc(slices.Clone(c.workers), func(o *publisher) bool { return o == p })
-	for _, r := range routes {
-		c.awaitNodes(r, false, others...) // each must notice the stop while the pods run
-	}
-	c.drops(routes...)
-}
-
 func routesTo(publishers []*publisher, pods ...*program) (routes []route) {
 	for _, p := range publishers {
 		for _, pod := range pods {
@@ -124,13 +110,16 @@ func routesTo(publishers []*publisher, pods ...*program) (routes []route) {
 func TestAPublisherThatReturnsServesNoPodOfAnotherApp(t *testing.T) {
 	c := newCluster(t)
 	others, away := c.workers[:2], c.workers[2]
-	c.stop(away)
-	payroll := c.replace(c.scaleDown(others...)[0], "payroll")
+	away.stop()
+	c.release(routesTo(c.workers, c.pods...)...)
+	freed := c.scaleDown(others...)[0]
+	payroll := c.replace(freed, "payroll")
 	for _, p := range c.workers {
 		p.list(payroll)
 	}
 	start(away)
 	c.keeps(routesTo(c.workers, payroll)...)
+	c.drops(away.routeTo(freed))
 	c.scaleUp(c.workers...)
 }
 
@@ -139,10 +128,10 @@ func TestAPublisherThatReturnsServesNoPodOfAnotherApp(t *testing.T) {
 func TestAPublisherThatReturnsEndsARowWhoseAddressAnUnlistedPodHas(t *testing.T) {
 	c := newCluster(t)
 	others, away := c.workers[:2], c.workers[2]
-	c.stop(away)
+	away.stop()
+	c.release(routesTo(c.workers, c.pods...)...)
 	freed := c.scaleDown(others...)[0]
 	c.replace(freed, private)
-	c.release(away.routeTo(freed))
 	start(away)
 	until(t, "the daemon has compared its files", func() error { return hasAlarm(c.world, away, "no longer lists") })
 	c.scaleUp(c.workers...)
@@ -164,24 +153,13 @@ func TestTheDeadPodsOfAHungDaemonLoseTheirTraffic(t *testing.T) {
 	c.catchUp(hung)
 }
 
-func TestTheDeadPodsOfAStoppedPublisherAreNeverServed(t *testing.T) {
-	c := newCluster(t)
-	away, others := c.workers[0], c.workers[1:] // a gateway, which could show its own old rows
-	c.stop(away)
-	c.scaleUp(others...)
-	c.scaleDown(others...)
-	start(away)
-	c.keeps(routesTo(c.workers, c.pods...)...)
-	c.catchUp(away)
-}
-
 func TestAPortThatIsReusedWhileTheDaemonIsStoppedGetsNoRequests(t *testing.T) {
 	w := newWorld(t, 2)
 	p, neighbour := w.workers[0], w.workers[1]
 	start(p, neighbour)
-	web, api, steady := w.run("web", "web"), w.run("api", "api"), w.run("web", "steady")
-	w.keeps(p.list(web), p.list(api), p.list(steady))
-	w.release(p.routeTo(web), p.routeTo(api))
+	web, steady := w.run("web", "web"), w.run("web", "steady")
+	w.keeps(p.list(web), p.list(steady))
+	w.release(p.routeTo(web))
 	p.stopDaemon()
 
 	t.Log("a port closes, and then a private program takes it")
@@ -189,12 +167,7 @@ func TestAPortThatIsReusedWhileTheDaemonIsStoppedGetsNoRequests(t *testing.T) {
 	w.drops(p.routeTo(web))
 	listen(t, private, private, web.socket)
 
-	t.Log("another worker's machine takes a port at once")
-	w.keeps(neighbour.list(w.replace(api, "billing")))
-	w.drops(p.routeTo(api))
-
 	p.unlist(web)
-	p.unlist(api)
 	w.restart(p.node)
 	p.startDaemon()
 	w.catchUp(p)

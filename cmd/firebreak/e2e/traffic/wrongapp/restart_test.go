@@ -4,7 +4,6 @@ package wrongapp
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
@@ -29,38 +28,6 @@ func TestADisplacementOutlastsItsCauseAndARestart(t *testing.T) {
 	w.restart(first.node, second.node)
 	w.catchUp(first)
 	w.catchUp(second)
-}
-
-// The node that starts last has never seen either worker alive. The dead host started later, so its
-// regular probe is the later one.
-func TestTheLaterOfTwoSilentWorkersKeepsASocket(t *testing.T) {
-	w := newWorld(t, 4)
-	first, second, dead, fresh := w.workers[0], w.workers[1], w.workers[2], w.workers[3]
-	start(first, second)
-	w.catchUp(second)
-	start(dead)
-	api := w.run("api", "api")
-	stale := dead.list(api)
-	w.keeps(stale)
-	w.release(stale)
-	dead.losePower()
-	taker := second.list(w.replace(api, "billing"))
-	w.drops(stale)
-	w.keeps(taker)
-	hasOnlyTaker := func(n *node) func() error {
-		return func() error {
-			routes, err := n.routes(t.Context())
-			if routes[stale] || !routes[taker] {
-				return fmt.Errorf("it has %v", routes)
-			}
-			return err
-		}
-	}
-	until(t, "its own node has only the later machine", hasOnlyTaker(&node{RegionServiceClient: w.Region(second.node)}))
-	w.catchUp(second)
-	second.stop()
-	start(fresh)
-	until(t, "the new node has only the later machine", hasOnlyTaker(&node{RegionServiceClient: w.Region(fresh.node)}))
 }
 
 func TestARouterLearnsOfAnEndThatItMissedWhileNoNodeIsReady(t *testing.T) {
