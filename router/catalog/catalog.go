@@ -97,7 +97,7 @@ func New(cfg Config) (*Client, error) {
 	c.err.Store(&ErrConnecting)
 	c.table.stale.Store(c.staleSince.UnixNano())
 	c.openRoutes()
-	if cfg.ProbeMachines {
+	if cfg.probes() {
 		c.probes = openProbes(c)
 	}
 	if narrowed {

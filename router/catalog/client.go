@@ -43,7 +43,7 @@ func (c *Client) Run(ctx context.Context) error {
 		g.Go(func() error { return w.Run(ctx) })
 		g.Go(func() error { return w.Book.Run(ctx) })
 	}
-	if c.cfg.ProbeMachines {
+	if c.cfg.probes() {
 		g.Go(func() error { return c.probes.run(ctx) })
 	}
 	g.Go(func() error {

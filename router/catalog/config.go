@@ -71,9 +71,10 @@ type Config struct {
 	// than Home. It removes no route. Zero means 10,000, which is also the most. It needs Home.
 	MaxForeignRoutes int
 
-	// ProbeMachines makes the catalog try the TCP ports of machines that nobody confirms, and now and then a
-	// routed port in each region. Set it if the proxy runs in the catalog's network: see the package comment.
+	// A catalog with a Home tries the TCP ports of machines that nobody confirms, and now and then a routed
+	// port in each region: see the package comment. ProbeMachines makes any catalog do so, and NoProbes none.
 	ProbeMachines bool
+	NoProbes      bool
 
 	// HomeNodes are host:port of the gRPC of some nodes of Home. The catalog learns such addresses
 	// from routers and nodes, and saves them in Dir. So only a first start without a router needs them.

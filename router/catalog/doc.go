@@ -153,10 +153,13 @@
 //
 // # Probes
 //
-// With Config.ProbeMachines, a catalog tries the ports of machines whose node is down or whose region is
-// silent, with fewer than 200 connections a second. A machine is Failing while its host does not answer. If
-// its port has refused for 5 s, it is Failing until it is confirmed. If its short-lived host has not
-// answered for a minute, it is left out until then. So traffic leaves a home whose workers have all died.
+// A catalog with a home tries the ports of machines whose node is down or whose region is silent, with fewer
+// than 200 connections a second. A machine is Failing while its host does not answer, or its port refuses. It
+// is left out until it is confirmed, if its host was silent and then refused the port, or is short-lived and
+// was silent for a minute. So traffic leaves a home whose workers have all died.
+//
+// Probes count only in a region where one has found an open port. If the proxy connects through a dialer of
+// its own, set Config.NoProbes.
 //
 // # Certificates and revocations
 //

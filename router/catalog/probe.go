@@ -25,7 +25,7 @@ const findingsFile = "catalog.findings"
 // first is full, an attempt is dropped. If the second is, a result waits.
 const probeQueue = 1024
 
-// probeLink opens the connections that the core asks for. It is zero without Config.ProbeMachines.
+// probeLink opens the connections that the core asks for. It is zero in a catalog that does not probe.
 type probeLink struct {
 	probes  *core.Probes
 	metrics *metrics
@@ -46,6 +46,8 @@ type probeResult struct {
 
 var outcomeNames = [...]string{probe.NotTried: "not_tried", probe.Open: "open", probe.Refused: "refused", probe.NoAnswer: "no_answer"}
 
+func (c Config) probes() bool { return !c.NoProbes && (c.ProbeMachines || c.Home != "") }
+
 func openProbes(c *Client) probeLink {
 	l := probeLink{
 		probes: c.core.Probes, metrics: c.metrics, logger: c.cfg.Logger,
@@ -53,6 +55,8 @@ func openProbes(c *Client) probeLink {
 		connect: network.Probe, timer: time.NewTimer(0),
 	}
 	l.probes.Start(c.cfg.routers().Current, isLocal, time.Now())
+	// The other addresses in a fleet on one host may be invented, as in a demo or a test.
+	l.probes.LoopbackOnly = c.core.Place.OneHost && !c.cfg.ProbeMachines
 	if c.cfg.Dir != "" {
 		l.file = c.files.changeWriter(findingsFile)
 		c.files.read(findingsFile, l.probes.Load, slog.LevelWarn, "cannot read what the probes of ports had found: starting without it")

@@ -79,7 +79,7 @@ func TestOnlyUnconfirmedMachinesAreProbedAndOneThatRefusesFails(t *testing.T) {
 	refusing := nobody(t)
 	e := newEdge(t)
 	r := e.router("r1",
-		machineAt("confirmed", confirmed, false), machineAt("open", open, true), machineAt("refusing", refusing, true), live, synced(true))
+		machineAt("open", open, true), machineAt("refusing", refusing, true), live, synced(true))
 	var probed sync.Map
 	cfg := catalog.Config{Routers: []string{r.addr}, TLS: e.tls(), ProbeMachines: true}
 	c, stop := startObserved(t, cfg, func(address string) { probed.Store(address, true) })
@@ -88,6 +88,7 @@ func TestOnlyUnconfirmedMachinesAreProbedAndOneThatRefusesFails(t *testing.T) {
 	if got := failingIn(v); !slices.Equal(got, []string{"refusing"}) {
 		t.Errorf("the failing machines are %q, want only the one that refuses", got)
 	}
+	r.say(machineAt("confirmed", confirmed, false)) // until now, it could have been tried to reach the region
 	r.say(machineAt("refusing", refusing, false))
 	until(t, c, "its node's word ends that", func(v catalog.View) bool { return len(v.Endpoints) == 3 && failingIn(v) == nil })
 
@@ -96,5 +97,24 @@ func TestOnlyUnconfirmedMachinesAreProbedAndOneThatRefusesFails(t *testing.T) {
 		if _, got := probed.Load(address); got != want {
 			t.Errorf("%s was probed: %v, want %v", address, got, want)
 		}
+	}
+}
+
+func TestACatalogWithAHomeProbesUnlessItIsToldNotTo(t *testing.T) {
+	t.Parallel()
+	open := openPort(t)
+	e := newEdge(t)
+	r := e.router("r1", machineAt("open", open, true), machineAt("refusing", nobody(t), true), live, synced(true))
+	cfg := catalog.Config{Routers: []string{r.addr}, TLS: e.tls(), Home: "iad"}
+	probing, _ := start(t, cfg)
+	cfg.NoProbes = true
+	other, _ := start(t, cfg)
+
+	v := until(t, probing, "a machine fails", func(v catalog.View) bool { return len(failingIn(v)) > 0 })
+	if got := failingIn(v); !slices.Equal(got, []string{"refusing"}) {
+		t.Errorf("the failing machines are %q, want only the one that refuses", got)
+	}
+	if v := until(t, other, "it has both", func(v catalog.View) bool { return len(v.Endpoints) == 2 }); failingIn(v) != nil {
+		t.Errorf("without probes, %q fail", failingIn(v))
 	}
 }

@@ -31,6 +31,7 @@ import (
 //		Expired                      bool   // it is Failing because its short-lived host has expired
 //		Unreachable                  bool   // it is Failing because nobody confirms it, and its host does not answer the proxy's probes
 //		Gone                         bool   // it gets no traffic, after a probe or as an unready pod; it is listed only so that its region spills
+//		PortsAnswer                  bool   // it is Silent, but the proxy's probes find open ports in its foreign region, so that can have a share
 //		// HostNames is nil if it has no label of a route, or if the catalog keeps no routes.
 //		HostNames *HostNames
 //	}

@@ -92,6 +92,7 @@ type Config struct {
 
 	Proxy         backend.Proxy // zero if the proxy serves no routes
 	ProbeMachines bool          // as in catalog.Config
+	NoProbes      bool          // as in catalog.Config
 
 	Templates []template.Spec
 	Socket    string // of the region node on this host, for SQL in templates; empty for none
@@ -192,7 +193,7 @@ func (e *Edge) openCatalog() (err error) {
 		OnHang:     func() {}, // the proxy is another process, and an alarm says that it hangs
 		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
 		Routes: e.routes, Domains: cfg.Proxy.Domains, MaxForeignRoutes: cfg.Proxy.ForeignLimit(),
-		Home: cfg.Home, Failover: cfg.Failover, HomeNodes: cfg.HomeNodes, ProbeMachines: cfg.ProbeMachines,
+		Home: cfg.Home, Failover: cfg.Failover, HomeNodes: cfg.HomeNodes, ProbeMachines: cfg.ProbeMachines, NoProbes: cfg.NoProbes,
 		HomeTLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Node, identity.Gateway)),
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ type Machine struct {
 	*regionv1.Machine
 	Region, Locality string
 	Silent           bool             // its region does not answer
+	PortsAnswer      bool             // as in Endpoint
 	Drained          bool             // its region is being drained
 	Probed           evidence.Finding // by the proxy's host
 
@@ -26,6 +27,7 @@ func (m Machine) Endpoint() (_ Endpoint, candidate bool) {
 	e.Region = m.Region
 	e.Locality = m.Locality
 	e.Silent = m.Silent
+	e.PortsAnswer = m.PortsAnswer
 	e.Suspect = e.Suspect || m.Drained
 	e.Restarting = e.Restarting && !m.Drained
 	if m.Probed != evidence.None {

@@ -30,5 +30,5 @@ func sameState(a, b *Endpoint) bool {
 	return a.Weight == b.Weight && a.Distance == b.Distance && a.Backup == b.Backup &&
 		a.Warning == b.Warning && a.Suspect == b.Suspect && a.Contested == b.Contested && a.Moving == b.Moving &&
 		a.Failing == b.Failing && a.Silent == b.Silent && a.Restarting == b.Restarting && a.Terminating == b.Terminating &&
-		a.Expired == b.Expired && a.Unreachable == b.Unreachable && a.Gone == b.Gone
+		a.Expired == b.Expired && a.Unreachable == b.Unreachable && a.Gone == b.Gone && a.PortsAnswer == b.PortsAnswer
 }

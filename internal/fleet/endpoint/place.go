@@ -131,9 +131,15 @@ func AtHome(e *Endpoint) bool { return e.Distance == atHome }
 // silentAbroad reports whether a machine is in a foreign region that does not answer.
 func silentAbroad(e *Endpoint) bool { return e.Silent && e.Distance > atHome }
 
+// mayBeDead reports whether nothing at all is heard of a machine's foreign region: neither news nor its ports.
+func mayBeDead(e *Endpoint) bool { return silentAbroad(e) && !e.PortsAnswer }
+
 // level returns the position of a machine's region in the order of regions. Regions may be equal.
 func level(e *Endpoint) int {
-	if silentAbroad(e) {
+	switch {
+	case mayBeDead(e):
+		return int(e.Distance) + 2*math.MaxUint16
+	case silentAbroad(e):
 		return int(e.Distance) + math.MaxUint16
 	}
 	return int(e.Distance)

@@ -14,7 +14,7 @@ const (
 	passedOver                // the same, but at least half of its region's machines are better
 	nextRegion                // it is healthy, and in the first region without a share
 	suspect                   // its node is dead, or it is being drained
-	silentRegion              // it was healthy when its foreign region last answered
+	silentRegion              // it was healthy when its foreign region last answered, and that has no share
 	silentSuspect             // it was suspect then
 	terminating               // it got its stop signal, and no machine is sure to answer
 	lastResort                // its checks fail or its port has refused probes, and no machine is sure to answer
@@ -101,9 +101,9 @@ func (r *region) roleOf(e *Endpoint, shared, anySure bool) role {
 		return lastResort
 	case shared && r.share == 0 && !AtHome(e) && !(r.next && Healthy(e)):
 		return unused
-	case silentAbroad(e) && Healthy(e):
+	case silentAbroad(e) && Healthy(e) && r.share == 0:
 		return silentRegion
-	case silentAbroad(e):
+	case silentAbroad(e) && !Healthy(e):
 		return silentSuspect
 	case !Healthy(e):
 		return suspect

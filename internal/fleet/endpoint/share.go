@@ -54,8 +54,8 @@ func (r *region) isHealthyHome() bool {
 	return AtHome(r.first()) && !r.first().Silent && r.capacity() == 1
 }
 
-// divide gives each region its share of the traffic, and marks the backup regions. A silent foreign
-// region gets no share, because it may be dead. divide reports whether any region has a share.
+// divide gives each region its share of the traffic, and marks the backup regions. A foreign region
+// that may be dead gets no share. divide reports whether any region has a share.
 func divide(regions []region) (shared bool) {
 	left := 1.0
 	for len(regions) > 0 {
@@ -74,7 +74,7 @@ func divide(regions []region) (shared bool) {
 		if healthy == 0 {
 			continue
 		}
-		if left == 0 || silentAbroad(equals[0].first()) {
+		if left == 0 || mayBeDead(equals[0].first()) {
 			for i := range equals {
 				equals[i].next = true
 			}

@@ -21,7 +21,7 @@ type Edge struct {
 	Routers         []string   `toml:"routers" doc:"gRPC host:port of the routers"`
 	Apps            []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; the edge starts watching any other app at its first lookup"`
 	Partial         bool       `toml:"partial" doc:"at startup, write output files and serve Envoy clusters even if a region is unreachable"`
-	ProbeMachines   *bool      `toml:"probe_machines" doc:"try the ports of machines that nobody confirms, and avoid those that this host cannot reach; unset means true if proxy.kind is set"`
+	ProbeMachines   *bool      `toml:"probe_machines" doc:"try the ports of machines that nobody confirms, and avoid those that this host cannot reach; unset means true with a home or a proxy.kind"`
 	ShortLived      bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or is unreachable for ten minutes"`
 	CertificateOnly bool       `toml:"certificate_only,omitempty" doc:"serve nothing, and only renew the certificate for a Go proxy, which then is this edge in the fleet"`
 	Socket          string     `toml:"socket" doc:"unix socket of the local region node, for SQL in templates"`
@@ -41,9 +41,12 @@ func (e *Edge) FailoverList() []string {
 	return append([]string{}, *e.Failover...)
 }
 
-// ProbesMachines returns the value of probe_machines, or its default. Only an edge with a [proxy] is known to
-// share its proxy's network.
-func (e *Edge) ProbesMachines() bool {
+// NeverProbes reports whether probe_machines is false.
+func (e *Edge) NeverProbes() bool { return e.ProbeMachines != nil && !*e.ProbeMachines }
+
+// AlwaysProbes reports whether the edge probes even without a home. An edge with a [proxy] is known to share
+// its proxy's network.
+func (e *Edge) AlwaysProbes() bool {
 	if e.ProbeMachines == nil {
 		return e.Proxy.Kind != ""
 	}

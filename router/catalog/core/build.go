@@ -62,7 +62,7 @@ func (c *Core) build(name string) *App {
 			out.Idle += p.held
 		}
 		claims += len(p.claims)
-		current = current && (len(p.claims) == 0 || p.isChosen && p.wasSilent == c.isSilent(a, region))
+		current = current && (len(p.claims) == 0 || p.isChosen && p.contact == c.contactOf(a, region))
 	}
 	c.work += 1 + len(a.parts)
 	if !current || claims != a.chosen.claims { // without a new claim, only their number shows that one has gone

@@ -134,7 +134,7 @@ type part struct {
 	synced       bool          // the region has confirmed the claims on this stream
 	waits        bool          // it is stale only because the router keeps changes back
 	isChosen     bool          // the app's choice has seen each of its claims
-	wasSilent    bool          // isSilent at the time of that choice
+	contact      contact       // contactOf at the time of that choice
 	held         uint32        // machines that the router keeps out of the list
 	readyAt      time.Duration // since Core.start: when the part last became synced and heard
 	heldSince    time.Time     // when held last rose from zero

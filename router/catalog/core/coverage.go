@@ -132,6 +132,14 @@ func (c *Core) isSilent(a *app, region string) bool {
 	return c.Home.router.silent || a.parts[region].isSilent()
 }
 
+// contact is what the catalog knows of a region as a whole: see the same fields of Endpoint.
+type contact struct{ silent, portsAnswer bool }
+
+func (c *Core) contactOf(a *app, region string) contact {
+	silent := c.isSilent(a, region)
+	return contact{silent, silent && region != c.Place.Home && c.Probes.isOpen(region)}
+}
+
 // isSilent reports whether the region does not answer for the app.
 func (p *part) isSilent() bool {
 	return p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits

@@ -64,7 +64,7 @@ func (ch chooser) canUpdate() bool {
 		return false
 	}
 	for region, p := range a.parts { // in any order
-		if p.ledger != l || p.wasSilent != ch.c.isSilent(a, region) {
+		if p.ledger != l || p.contact != ch.c.contactOf(a, region) {
 			return false
 		}
 	}

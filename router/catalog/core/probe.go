@@ -23,7 +23,11 @@ type Probes struct {
 	timedAt time.Duration            // no app of timed is due before
 	work    int                      // see Core.Work
 
+	// LoopbackOnly keeps all probes on this host. Set it after Start.
+	LoopbackOnly bool
+
 	sampleAt  time.Duration // when the paths get new samples
+	sampledAt time.Duration // when they last have
 	samples   int           // how often they have
 	published published
 	saved     map[savedKey]evidence.Finding // until the first review after Load
@@ -58,7 +62,11 @@ func (p *Probes) Next(now time.Time) (attempts []probe.Attempt, again time.Time)
 	p.saved = nil
 	if p.clock >= p.sampleAt || wasIdle && !p.prober.IsIdle() { // the samples are witnesses too
 		p.sampleAt = p.clock + probe.PathEvery
-		p.prober.SetPaths(p.samplePaths(), p.clock)
+		p.sampledAt = p.clock
+		p.prober.SetPaths(p.samplePaths(), p.neighbourOf, p.clock)
+	}
+	for _, region := range p.prober.TakeChangedRegions() {
+		p.chooseSilentAgain(region)
 	}
 	for name, machines := range p.prober.TakeChanged() { // in any order
 		p.chooseAgain(name, machines)
@@ -116,6 +124,18 @@ func (p *Probes) chooseAgain(name string, machines []probe.Key) {
 		}
 	}
 }
+
+// chooseSilentAgain marks the apps whose pools depend on whether a region's ports answer.
+func (p *Probes) chooseSilentAgain(region string) {
+	for name, a := range p.c.apps { // in any order
+		if a.parts[region] != nil && p.c.isSilent(a, region) {
+			p.c.dirty[name] = struct{}{}
+		}
+	}
+}
+
+// isOpen reports whether a region's ports answer the probes.
+func (p *Probes) isOpen(region string) bool { return p.prober != nil && p.prober.IsOpen(region) }
 
 // demote applies the findings of probes to the endpoints of a part.
 func (p *Probes) demote(name string, pt *part, endpoints []Endpoint) {

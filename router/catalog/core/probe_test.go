@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,7 +92,7 @@ func TestABlipOfAHostHasNoLastingEffect(t *testing.T) {
 	}
 }
 
-func TestAPortThatRefusesIsTheLastResortUntilItIsConfirmed(t *testing.T) {
+func TestAPortThatReopensOnAHostThatKeptAnsweringServesAgain(t *testing.T) {
 	p := newProbed(t, listening("1"), listening("2"))
 	p.stopEverything()
 	p.run(5 * time.Second)
@@ -102,15 +103,141 @@ func TestAPortThatRefusesIsTheLastResortUntilItIsConfirmed(t *testing.T) {
 
 	p.closed["10.0.0.1:80"] = true
 	p.run(8 * time.Second)
-	p.closed["10.0.0.1:80"] = false // whoever that is
 	p.keepsPool("2", time.Minute)
 	p.wantReport(`iad 10.0.0.1 "1" refused`)
 	p.restart()
 	p.keepsPool("2", time.Minute)
-	p.startNodes()
-	p.wantPool("1 2")
+	p.closed["10.0.0.1:80"] = false
 	p.run(2 * time.Second)
+	p.keepsPool("1 2", time.Minute)
 	p.wantReport()
+}
+
+// replaceHost lets a machine's host die, and gives its address to a new one. That refuses the port for a moment,
+// and then a stranger opens it.
+func (p *probed) replaceHost(m *regionv1.Machine) {
+	p.setPower(false, m)
+	p.run(20 * time.Second)
+	p.closed[m.Addresses[0]+":80"] = true
+	p.setPower(true, m)
+	p.run(2 * time.Second)
+	clear(p.closed)
+}
+
+func TestAHostThatWasSilentAndThenRefusedGetsNothingUntilItIsConfirmed(t *testing.T) {
+	p := newProbed(t, listening("1"))
+	p.stopEverything()
+	p.replaceHost(p.abroad[0])
+	p.replaceHost(p.atHome[0])
+	p.keepsPool("none", time.Minute)
+	p.wantReport(`iad 10.0.0.1 "1" dead`, `ams 10.0.0.9 "9" dead`)
+	p.restart()
+	p.keepsPool("none", time.Minute)
+	p.startNodes()
+	p.wantPool("1")
+	p.run(2 * time.Second)
+	p.wantReport(`ams 10.0.0.9 "9" dead`)
+}
+
+func TestARestartDoesNotForgetThatAHostWasSilent(t *testing.T) {
+	p := newProbed(t, listening("1"), listening("2"))
+	p.stopEverything()
+	p.setPower(false, p.atHome[0])
+	p.run(20 * time.Second)
+	p.closed["10.0.0.1:80"] = true
+	p.setPower(true, p.atHome[0])
+	p.restart()
+	p.run(3 * time.Second)
+	clear(p.closed)
+	p.keepsPool("2", time.Minute)
+}
+
+func TestAStoredFindingOfAVanishedHostStillCounts(t *testing.T) {
+	p := coldProbed(t)
+	if err := p.Probes.Load([]byte(`[{"app":"web","region":"iad","worker":"w1","id":"1","address":"10.0.0.1","finding":"vanished"}]`)); err != nil {
+		t.Fatal(err)
+	}
+	p.Home.StepNode(core.NodeEvent{Kind: core.NodeConnected, Ready: true}, p.now)
+	p.Home.StepNode(core.NodeEvent{Kind: core.NodeList, App: "web", Rows: []core.NodeRow{{Machine: withNodeDown(listening("1"))}}}, p.now)
+	p.install()
+	p.keepsPool("none", time.Minute)
+	p.follow(true, listening("1"))
+	p.wantPool("1")
+}
+
+func TestProbesCountOnlyInARegionThatTheyHaveReached(t *testing.T) {
+	for _, drops := range []bool{true, false} {
+		p := coldProbed(t)
+		p.atHome = []*regionv1.Machine{listening("1", onShortLivedHost), listening("2")}
+		p.abroad = []*regionv1.Machine{listening("9")}
+		for _, host := range []string{"10.0.0.1", "10.0.0.2"} { // only the proxy has a way there
+			p.silent[host] = drops
+			p.closed[host+":80"] = !drops
+		}
+		p.startRouter()
+		p.startNodes()
+		p.run(time.Minute)
+		p.stopEverything()
+		p.keepsPool("1 2", 5*time.Minute)
+		p.restart()
+		p.keepsPool("1 2", 5*time.Minute)
+		p.wantReport()
+	}
+}
+
+func TestProbesCountTwoSecondsAfterTheStart(t *testing.T) {
+	p := coldProbed(t)
+	p.atHome = []*regionv1.Machine{listening("1")}
+	p.abroad = []*regionv1.Machine{listening("9")}
+	p.startRouter()
+	p.startNodes()
+	p.run(2 * time.Second)
+	p.setPower(false, p.atHome...)
+	p.stopNodes()
+	p.run(6 * time.Second)
+	p.wantPool("9")
+}
+
+func TestADrainHoldsWithoutARouterWhileTheOtherRegionsPortsAnswer(t *testing.T) {
+	for name, drain := range map[string]func(*probed){
+		"of the region": func(p *probed) { p.Regions([]*routerv1.RegionInfo{{Region: "iad", Draining: true}, {Region: "ams"}}) },
+		"of its worker": func(p *probed) {
+			p.atHome[0].Suspect = true
+			p.atHome[0].Draining = true
+			p.startNodes()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newProbed(t, listening("1"), listening("2", func(m *regionv1.Machine) { m.Routable = false }))
+			drain(p)
+			p.install()
+			p.wantPool("9 / 1")
+			p.closed[routerHost+":7601"] = true
+			p.stopRouter()
+			p.keepsPool("9 / 1", 15*time.Minute)
+			p.restart()
+			p.startNodes()
+			p.keepsPool("9 / 1", time.Minute)
+
+			p.cutOff = true // so there is no witness
+			p.run(8 * time.Second)
+			p.keepsPool("1 / 9", time.Minute)
+			p.cutOff = false
+			p.run(3 * time.Second)
+			p.keepsPool("9 / 1", time.Minute)
+		})
+	}
+}
+
+func TestARegionThatAnswersComesBeforeOneOfWhichOnlyThePortsAnswer(t *testing.T) {
+	p := newProbed(t)
+	p.send(in("fra", listening("8", withRoute)))
+	p.send(in("fra", live))
+	p.run(time.Minute)
+	p.wantPool("9 8")
+	p.send(in("ams", stale))
+	p.install()
+	p.keepsPool("8 / 9", time.Minute)
 }
 
 func TestAShortLivedHostThatVanishesGetsNothingUntilItIsConfirmed(t *testing.T) {
@@ -146,32 +273,24 @@ func TestAShortLivedHostThatVanishesGetsNothingUntilItIsConfirmed(t *testing.T) 
 	p.wantPool("1")
 }
 
-// refuseOnce lets a port refuse for long enough, and then opens it again.
-func (p *probed) refuseOnce(socket string) {
-	p.closed[socket] = true
-	p.run(10 * time.Second)
-	p.closed[socket] = false
-}
-
-func TestTwoRefusalsAroundASilenceAreNoEvidence(t *testing.T) {
+func TestTwoRefusalsAroundAFaultOfTheOwnNetworkAreNoEvidence(t *testing.T) {
 	p := newProbed(t, listening("1"), listening("2"))
 	p.stopEverything()
 	p.run(5 * time.Second)
 	p.closed["10.0.0.1:80"] = true
-	for _, on := range []bool{true, false, false, false, false, true} {
-		p.setPower(on, p.atHome[0])
-		p.run(2 * time.Second)
+	for _, cutOff := range []bool{false, true, true, true, true, false} {
+		p.cutOff = cutOff
+		p.keepsPool("1 2", 2*time.Second)
 	}
 	clear(p.closed)
-	p.run(2 * time.Second)
 	p.keepsPool("1 2", time.Minute)
 }
 
-func TestAPortThatHasRefusedComesBeforeAHostThatDoesNotAnswer(t *testing.T) {
+func TestAPortThatRefusesComesBeforeAHostThatDoesNotAnswer(t *testing.T) {
 	p := newProbed(t, listening("1"), listening("2"))
 	p.setPower(false, p.abroad...)
 	p.stopEverything()
-	p.refuseOnce("10.0.0.2:80")
+	p.closed["10.0.0.2:80"] = true
 	p.setPower(false, p.atHome[0])
 	p.run(20 * time.Second)
 	p.wantPool("2 / 1 9")
@@ -181,7 +300,7 @@ func TestADrainErasesNoEvidence(t *testing.T) {
 	p := newProbed(t, listening("1"), listening("2"))
 	down := withNodeDown(p.atHome[1])
 	p.follow(true, p.atHome[0], down)
-	p.refuseOnce("10.0.0.2:80")
+	p.replaceHost(down)
 	p.wantPool("1")
 	down.Draining = true
 	p.follow(true, p.atHome[0], down)
@@ -364,12 +483,13 @@ func TestProbesEndOnceARouterHasOutlivedTheLossOfTheNodes(t *testing.T) {
 	}
 }
 
-func TestAConfirmedMachineWithoutARouteSeesNoProbe(t *testing.T) {
+func TestAConfirmedMachineWithoutARouteSeesNoProbeOnceItsRegionIsReached(t *testing.T) {
 	draining := listening("2", func(m *regionv1.Machine) {
 		m.Suspect = true
 		m.Draining = true
 	})
 	p := newProbed(t, listening("1"), draining)
+	clear(p.tried)
 	p.abroad = append(p.abroad, listening("8"))
 	p.startRouter()
 	p.startNodes() // a change of nodes
@@ -397,11 +517,54 @@ func TestAClosedPathIsReportedWithinAMinuteAndMovesNoTraffic(t *testing.T) {
 	p.keepsPool("1 2 3", 25*time.Second)
 	p.wantReport()
 	p.keepsPool("1 2 3", 35*time.Second)
+	if got := p.report(); !slices.Contains(got, "closed ams web 10.0.0.9:80 refused=false") {
+		t.Fatalf("after a minute, the report has %q", got)
+	}
+	p.keepsPool("1 2 3", 30*time.Second) // the two other hosts of iad may have their turns first
 	p.wantReport("closed ams web 10.0.0.9:80 refused=false", "closed iad web 10.0.0.2:80 refused=true")
 	clear(p.silent)
 	clear(p.closed)
 	p.run(17 * time.Second)
 	p.wantReport()
+}
+
+func TestOneClosedPortIsItsMachinesFaultIfAnotherPortOfItsHostAnswers(t *testing.T) {
+	p := newProbed(t, listening("1", withRoute))
+	for i, app := range []string{"broken", "db"} {
+		msg := in("iad", listening(app, func(m *regionv1.Machine) {
+			m.App = app
+			m.Worker = "w1"
+			m.Addresses = []string{"10.0.0.1"}
+			m.Services[0].Port = 81 + uint32(i)
+		}))
+		p.Home.StepNode(core.NodeEvent{Kind: core.NodeList, App: app, Rows: []core.NodeRow{{Machine: msg.GetMachine(), Position: p.position()}}}, p.now)
+	}
+	p.closed["10.0.0.1:80"] = true
+	p.closed["10.0.0.1:81"] = true
+	p.run(time.Minute)
+	for range 20 {
+		p.wantReport("closed port iad web 10.0.0.1:80")
+		p.run(15 * time.Second)
+	}
+	if _, paths := p.Probes.Findings(); paths != 0 {
+		t.Errorf("%d paths count as closed", paths)
+	}
+	p.closed["10.0.0.1:82"] = true
+	p.run(time.Minute)
+	p.wantReport("closed iad web 10.0.0.1:80 refused=true")
+}
+
+func TestOnlyLoopbackIsProbedIfThatIsAsked(t *testing.T) {
+	p := coldProbed(t)
+	p.Probes.LoopbackOnly = true
+	p.atHome = []*regionv1.Machine{listening("1", withRoute), listening("2", func(m *regionv1.Machine) { m.Addresses[0] = "127.0.0.2" })}
+	p.Place.OneHost = true
+	p.startNodes()
+	p.stopNodes()
+	p.run(time.Minute)
+	if p.tried["10.0.0.1:80"] > 0 || p.tried["127.0.0.2:80"] == 0 {
+		t.Errorf("probes went to %v", p.tried)
+	}
 }
 
 func TestASilentRegionHasNoClosedPath(t *testing.T) {

@@ -25,6 +25,7 @@ const (
 type published struct {
 	findings []probe.Finding // the home's first
 	closed   []probe.ClosedPath
+	open     []string // the regions whose ports answer, sorted
 
 	outdated bool
 	nextAt   time.Duration // the earliest time of the next update
@@ -53,6 +54,7 @@ func (p *Probes) publishFindings() {
 	slices.SortStableFunc(findings, func(a, b probe.Finding) int { return isAbroad(a) - isAbroad(b) })
 	pause := publishEvery + time.Duration(len(findings))*pausePerFinding
 	p.published = published{findings: findings, closed: p.prober.ClosedPaths(), nextAt: p.clock + pause, changed: true}
+	p.published.open = slices.DeleteFunc(p.prober.Reached(), func(region string) bool { return !p.prober.IsOpen(region) })
 	p.c.reportChanged = true
 }
 
@@ -66,7 +68,12 @@ func (p *Probes) TakeChanged() bool {
 
 // Findings returns how many machines have the evidence of a probe against them, and how many paths are closed.
 func (p *Probes) Findings() (machines, closedPaths int) {
-	return len(p.published.findings), len(p.published.closed)
+	for _, path := range p.published.closed {
+		if !path.HostAnswers {
+			closedPaths++
+		}
+	}
+	return len(p.published.findings), closedPaths
 }
 
 // describe adds the findings to a report. One entry stands for all machines of an unreachable host.
@@ -89,19 +96,22 @@ func (p *Probes) describe(report *routerv1.EdgeReport) {
 	}
 	for _, path := range p.published.closed[:min(len(p.published.closed), maxReportedPaths)] {
 		report.ClosedPaths = append(report.ClosedPaths, &routerv1.ClosedPath{
-			Region: path.Region, App: path.App, Worker: path.Worker, Address: path.Socket.String(), Refused: path.Refused,
+			Region: path.Region, App: path.App, Worker: path.Worker, Address: path.Socket.String(),
+			Refused: path.Refused, HostAnswers: path.HostAnswers,
 		})
 	}
+	report.OpenRegions = p.published.open[:min(len(p.published.open), maxReportedPaths)]
 }
 
-// savedFinding is an entry of the file of findings, which is a JSON array.
+// savedFinding is an entry of the file of findings, which is a JSON array. Each entry says that its region has
+// been reached, and one without an app says no more than that.
 type savedFinding struct {
-	App     string     `json:"app"`
+	App     string     `json:"app,omitempty"`
 	Region  string     `json:"region"`
-	Worker  string     `json:"worker"`
-	ID      string     `json:"id"`
-	Address netip.Addr `json:"address"`
-	Finding string     `json:"finding"`
+	Worker  string     `json:"worker,omitempty"`
+	ID      string     `json:"id,omitempty"`
+	Address netip.Addr `json:"address,omitzero"`
+	Finding string     `json:"finding,omitempty"`
 }
 
 type savedKey struct {
@@ -114,10 +124,10 @@ type savedKey struct {
 // regions: those come last anyway, and may be a whole fleet.
 func (p *Probes) Encode() []byte {
 	saved := []savedFinding{}
+	for _, region := range p.prober.Reached() {
+		saved = append(saved, savedFinding{Region: region})
+	}
 	for _, f := range p.published.findings {
-		if f.Finding == evidence.Unreachable && f.Refused {
-			f.Finding = evidence.Refused // it lasts longer
-		}
 		if f.Finding != evidence.Unreachable || f.Region == p.c.Place.Home {
 			saved = append(saved, savedFinding{f.App, f.Region, f.Worker, f.ID, f.Address, f.Finding.Name()})
 		}
@@ -134,6 +144,7 @@ func (p *Probes) Load(data []byte) error {
 	}
 	p.saved = map[savedKey]evidence.Finding{}
 	for _, f := range saved {
+		p.prober.Reach(f.Region)
 		p.saved[savedKey{f.App, probe.Key{Region: f.Region, Worker: f.Worker, ID: f.ID}, f.Address}] = evidence.Named(f.Finding)
 	}
 	p.published.outdated = len(saved) > 0 // a machine may be confirmed or gone before it is probed

@@ -21,9 +21,10 @@ type fate struct {
 	since      time.Time // of the last change of those two, of the proxy's network, or of the catalog
 	faultAt    time.Time // when the present fault began
 
-	mayBeLost bool // it has had a fault that may count until it is confirmed
-	isLost    bool // it has had one that must
-	isGone    bool // it must get nothing
+	silentAt  time.Time // when its host last was off for so long that this may count
+	wasSilent bool      // its host was off for so long that this must count, and its port has not been open since
+	mayBeDead bool      // it has had a fault that may count until it is confirmed
+	isDead    bool      // it has had one that must
 }
 
 // TestSeedsOfAnOutage stops all nodes and routers, and then lets hosts, ports, the proxy's network and
@@ -65,9 +66,9 @@ func (p *probed) happen(random *rand.Rand, fates []*fate) {
 		p.run(2 * time.Second) // it saves its findings
 		p.restart()
 	default:
-		healthy := !f.off && !f.refuses
-		f.off = healthy && event%2 == 0
-		f.refuses = healthy && event%2 == 1
+		wasOff := f.off
+		f.off = !wasOff && event%3 == 0
+		f.refuses = !f.refuses && !f.off && (!wasOff || event%2 == 1)
 		f.since = p.now
 		f.faultAt = p.now
 		p.setPower(!f.off, f.Machine)
@@ -83,18 +84,24 @@ func (p *probed) checkFate(f *fate) {
 	p.t.Helper()
 	steady := p.now.Sub(f.since)
 	faulty := p.now.Sub(f.faultAt)
-	f.mayBeLost = f.mayBeLost || f.refuses && faulty >= 3*time.Second || f.off && f.shortLived && faulty >= 55*time.Second
-	f.isLost = f.isLost || !p.cutOff && f.refuses && steady >= 9*time.Second
-	f.isGone = f.isGone || !p.cutOff && f.off && f.shortLived && steady >= 65*time.Second
+	if f.off && faulty >= 2*time.Second {
+		f.silentAt = p.now
+	}
+	if !f.off && !f.refuses && !p.cutOff && steady >= 3*time.Second {
+		f.silentAt = time.Time{}
+	}
+	f.wasSilent = f.wasSilent && (f.off || f.refuses) || !p.cutOff && f.off && steady >= 9*time.Second
+	f.mayBeDead = f.mayBeDead || f.refuses && !f.silentAt.IsZero() || f.off && f.shortLived && faulty >= 55*time.Second
+	f.isDead = f.isDead || !p.cutOff && (f.refuses && f.wasSilent && steady >= 3*time.Second || f.off && f.shortLived && steady >= 65*time.Second)
 	best, _, _ := strings.Cut(p.pool(), "/")
 	serves := slices.Contains(strings.Fields(best), f.Id)
 	switch {
-	case f.isGone && slices.Contains(strings.Fields(p.pool()), f.Id):
-		p.t.Fatalf("the pool %q has machine %s, whose short-lived host has vanished", p.pool(), f.Id)
+	case f.isDead && slices.Contains(strings.Fields(p.pool()), f.Id):
+		p.t.Fatalf("the pool %q has machine %s, whose address was dead: %+v", p.pool(), f.Id, *f)
 	case p.cutOff:
-	case serves && (f.isLost || f.off && steady >= 7*time.Second):
+	case serves && (f.refuses && steady >= 9*time.Second || f.off && steady >= 7*time.Second):
 		p.t.Fatalf("the pool %q prefers machine %s: %+v", p.pool(), f.Id, *f)
-	case !serves && !f.off && !f.mayBeLost && steady >= 3*time.Second:
+	case !serves && !f.off && !f.refuses && !f.mayBeDead && steady >= 3*time.Second:
 		p.t.Fatalf("the pool %q avoids machine %s, which runs: %+v", p.pool(), f.Id, *f)
 	}
 }

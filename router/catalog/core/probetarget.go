@@ -20,6 +20,7 @@ func (p *Probes) review(name string, now time.Time) {
 		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
 			if p.c.mayUse(region) {
 				targets = p.appendTargets(targets, name, region, now)
+				p.hurrySample(region)
 			}
 		}
 	}
@@ -92,6 +93,8 @@ func (p *Probes) hasBeenUnheard(name, region string, heard bool) bool {
 	at := part.unheardAt + patience.Router
 	if region == c.Place.Home {
 		at = part.unheardAt + patience.Node
+	} else if c.isSilent(c.apps[name], region) { // only probes keep its share now
+		return true
 	}
 	if p.clock < at {
 		p.reviewAt(name, at)
@@ -102,21 +105,36 @@ func (p *Probes) hasBeenUnheard(name, region string, heard bool) bool {
 // targetOf returns a claim as a target, and the finding about it so far. It returns false if the proxy has no
 // TCP port to connect to.
 func (p *Probes) targetOf(name, region string, cl claim) (t probe.Target, found evidence.Finding, ok bool) {
-	key := fields(cl.data)
-	t = probe.Target{Key: probe.Key{Region: region, Worker: key.string(), ID: key.string()}, Version: cl.data, AtHome: region == p.c.Place.Home}
+	t = p.bareTarget(region, cl)
 	found, version := p.prober.Known(name, t.Key)
 	if version == t.Version {
 		return t, found, true
 	}
+	t = p.portsOf(region, cl)
+	t.Saved = p.saved[savedKey{name, t.Key, t.Address}]
+	return t, max(found, t.Saved), len(t.Ports) > 0
+}
+
+// bareTarget returns a claim as a target without an address.
+func (p *Probes) bareTarget(region string, cl claim) probe.Target {
+	key := fields(cl.data)
+	return probe.Target{Key: probe.Key{Region: region, Worker: key.string(), ID: key.string()}, Version: cl.data, AtHome: region == p.c.Place.Home}
+}
+
+// portsOf returns a claim as a target. It has no ports if the proxy has no TCP port to connect to.
+func (p *Probes) portsOf(region string, cl claim) probe.Target {
+	t := p.bareTarget(region, cl)
 	e := p.socketsOf(region, cl)
 	t.Address = firstAddress(&e)
+	if !t.Address.IsValid() {
+		return t
+	}
 	t.Ports = tcpPorts(&e)
 	if port, routed := routedPort(cl, &e); routed {
 		t.Routed = true
 		t.Ports = []uint16{port}
 	}
-	t.Saved = p.saved[savedKey{name, t.Key, t.Address}]
-	return t, max(found, t.Saved), t.Address.IsValid() && len(t.Ports) > 0
+	return t
 }
 
 func tcpPorts(e *Endpoint) (ports []uint16) {
@@ -136,6 +154,9 @@ func (p *Probes) socketsOf(region string, cl claim) Endpoint {
 	addresses, services := cl.sockets()
 	e := Endpoint{Region: region, Worker: key.string(), Machine: key.string(), Addresses: addresses.strings(nil), Services: services.services()}
 	e.Addresses = p.c.Place.Reachable(&e)
+	if p.LoopbackOnly && !firstAddress(&e).IsLoopback() {
+		e.Addresses = nil
+	}
 	return e
 }
 

@@ -246,6 +246,10 @@ func (p *probed) report() (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s %s %q %s", f.GetRegion(), f.GetAddress(), f.GetMachine(), f.GetFinding()))
 	}
 	for _, c := range r.GetClosedPaths() {
+		if c.GetHostAnswers() {
+			lines = append(lines, fmt.Sprintf("closed port %s %s %s", c.GetRegion(), c.GetApp(), c.GetAddress()))
+			continue
+		}
 		lines = append(lines, fmt.Sprintf("closed %s %s %s refused=%v", c.GetRegion(), c.GetApp(), c.GetAddress(), c.GetRefused()))
 	}
 	return lines

@@ -53,7 +53,7 @@ func (ch chooser) choose() {
 	for region, p := range a.parts { // in any order
 		p.claims = shrink(p.claims)
 		p.isChosen = true
-		p.wasSilent = ch.c.isSilent(a, region)
+		p.contact = ch.c.contactOf(a, region)
 		p.ledger = r.ledger
 	}
 }
@@ -88,7 +88,11 @@ func (ch chooser) decode(parts map[string]*part, regions censuses, claims int) (
 	addresses := make([]string, 0, claims)
 	for _, r := range regions {
 		p := parts[r.region]
-		common := Endpoint{App: ch.name, Region: r.region, Locality: c.regions.locality(r.region), Suspect: c.regions.isDrained(r.region), Silent: c.isSilent(ch.a, r.region)}
+		contact := c.contactOf(ch.a, r.region)
+		common := Endpoint{
+			App: ch.name, Region: r.region, Locality: c.regions.locality(r.region), Suspect: c.regions.isDrained(r.region),
+			Silent: contact.silent, PortsAnswer: contact.portsAnswer,
+		}
 		firstCandidate := len(candidates)
 		firstAsleep := len(asleep)
 		var sleepers int

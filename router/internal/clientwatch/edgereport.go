@@ -133,6 +133,7 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	}
 	out.ProbeFindings, out.ProbeFindingCount = boundedFindings(r)
 	out.ClosedPaths = boundedPaths(r.GetClosedPaths())
+	out.OpenRegions = boundedRegions(r.GetOpenRegions())
 	out.LaterOrders = boundedOrders(r.GetLaterOrders())
 	out.Requests = boundedRequests(r.GetRequests())
 	if from, ok := peer.FromContext(ctx); ok {

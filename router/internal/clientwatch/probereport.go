@@ -45,8 +45,16 @@ func boundedPaths(all []*routerv1.ClosedPath) (out []*routerv1.ClosedPath) {
 		}
 		out = append(out, &routerv1.ClosedPath{
 			Region: region, App: printable.Clip(p.GetApp(), maxWordBytes), Worker: printable.Clip(p.GetWorker(), maxWordBytes),
-			Address: socket.String(), Refused: p.GetRefused(),
+			Address: socket.String(), Refused: p.GetRefused(), HostAnswers: p.GetHostAnswers(),
 		})
+	}
+	return out
+}
+
+// boundedRegions returns the names of regions within the limits.
+func boundedRegions(all []string) (out []string) {
+	for _, region := range all[:min(len(all), maxClosedPaths)] {
+		out = append(out, printable.Clip(region, maxWordBytes))
 	}
 	return out
 }

@@ -17,19 +17,21 @@ type ClosedPath struct {
 	Worker  string `json:"worker"`
 	Address string `json:"address"` // IP address and port of the last attempt
 	Refused bool   `json:"refused"` // that attempt was refused; otherwise it got no answer
+
+	HostAnswers bool `json:"host_answers,omitempty"` // another port of that host is open, so only this machine is at fault
 }
 
 // ClosedPathsOf returns the closed paths in an edge's report, which may be nil.
 func ClosedPathsOf(report *routerv1.EdgeReport) (out []ClosedPath) {
 	for _, p := range report.GetClosedPaths() {
-		out = append(out, ClosedPath{p.GetRegion(), p.GetApp(), p.GetWorker(), p.GetAddress(), p.GetRefused()})
+		out = append(out, ClosedPath{p.GetRegion(), p.GetApp(), p.GetWorker(), p.GetAddress(), p.GetRefused(), p.GetHostAnswers()})
 	}
 	return out
 }
 
 // Proto returns the path as a report has it.
 func (p ClosedPath) Proto() *routerv1.ClosedPath {
-	return &routerv1.ClosedPath{Region: p.Region, App: p.App, Worker: p.Worker, Address: p.Address, Refused: p.Refused}
+	return &routerv1.ClosedPath{Region: p.Region, App: p.App, Worker: p.Worker, Address: p.Address, Refused: p.Refused, HostAnswers: p.HostAnswers}
 }
 
 // EdgePaths has the closed paths of one edge.
@@ -39,11 +41,12 @@ type EdgePaths struct {
 	Closed []ClosedPath
 }
 
-// PathWarning is about the edges of one home that cannot reach one region.
+// PathWarning is about the edges of one home that cannot reach one region, or one app's port there.
 type PathWarning struct {
 	Edges  []string
 	Home   string // empty if they have none
 	Region string
+	App    string // empty if the fault is the path's
 
 	paths []ClosedPath // of each edge; either all have been refused, or none
 }
@@ -51,16 +54,19 @@ type PathWarning struct {
 // PathWarnings returns the warnings about closed paths, sorted by home and region.
 func PathWarnings(edges []EdgePaths) (all []PathWarning) {
 	type key struct {
-		home, region string
-		refused      bool
+		home, region, app string
+		refused           bool
 	}
 	places := map[key]int{}
 	for _, e := range edges {
 		for _, path := range e.Closed {
-			k := key{e.Home, path.Region, path.Refused}
+			k := key{home: e.Home, region: path.Region, refused: path.Refused}
+			if path.HostAnswers {
+				k.app = path.App
+			}
 			if _, known := places[k]; !known {
 				places[k] = len(all)
-				all = append(all, PathWarning{Home: e.Home, Region: path.Region})
+				all = append(all, PathWarning{Home: e.Home, Region: path.Region, App: k.app})
 			}
 			w := &all[places[k]]
 			w.Edges = append(w.Edges, e.Edge)
@@ -79,6 +85,10 @@ func (w PathWarning) Warning() alarm.Alarm {
 	t.ID = fmt.Sprintf("%s:%s:%s:%s:%t", alarm.RoleEdge, w.Home, alarm.PathClosed, w.Region, w.paths[0].Refused)
 	t.Role = alarm.RoleEdge
 	t.Title = fmt.Sprintf("%s: %s cannot reach region %s", t.Heading(), edgeNames(w.Edges), w.Region)
+	if w.App != "" {
+		t.ID += ":" + w.App
+		t.Title = fmt.Sprintf("%s: a machine of app %s in region %s accepts no connections", t.Heading(), w.App, w.Region)
+	}
 	return t
 }
 
@@ -102,6 +112,10 @@ func (w PathWarning) Fault() string {
 
 // Remedy says how to end the warning, without a final period.
 func (w PathWarning) Remedy() string {
+	if w.App != "" {
+		return "Other ports of that host answer. Make the app listen on the port that it publishes, and not only on loopback. " +
+			"If it does, open that port to the edges in the host's firewall"
+	}
 	text := fmt.Sprintf("In the firewall, open the apps' ports on the workers of %s to the edges' hosts", w.Region)
 	if w.Home != w.Region {
 		text += ", but only on a private network, because proxies send plain HTTP"
@@ -113,7 +127,7 @@ func (w PathWarning) Remedy() string {
 		text += fmt.Sprintf(". To keep an edge's traffic out of %s instead, list only other regions under 'failover' in edge.toml, "+
 			"and restart the edge", w.Region)
 	}
-	return text
+	return text + ". If the proxy has a way there that its edge lacks, set probe_machines = false in edge.toml"
 }
 
 // list names the different values of one field of the paths.

@@ -93,7 +93,9 @@ func Of(q Query, machines []endpoint.Machine) Pool {
 			Because: q.machineReason(m, i < len(chosen), p.Regions[at]), Finding: m.Probed.Name(),
 		})
 	}
-	p.noteClosedPaths(q.ClosedPaths)
+	if len(all) > 0 {
+		p.noteClosedPaths(q.ClosedPaths, all[0].GetApp())
+	}
 	if cutOff {
 		p.Warnings = append(p.Warnings, cutOffWarning([]string{q.Edge}))
 	}

@@ -126,6 +126,9 @@ func (index unconfirmedIndex) mayLackFindings(report *routerv1.EdgeReport) bool 
 // lack some.
 func (q Query) withFindings(machines []endpoint.Machine) (_ []endpoint.Machine, cutOff bool) {
 	machines = slices.Clone(machines)
+	for i, m := range machines {
+		machines[i].PortsAnswer = m.Silent && m.Region != q.Place.Home && slices.Contains(q.Report.GetOpenRegions(), m.Region)
+	}
 	index := indexUnconfirmed(machines)
 	for i, found := range index.findings(q.Report) { // in any order
 		machines[i].Probed = found
@@ -133,11 +136,15 @@ func (q Query) withFindings(machines []endpoint.Machine) (_ []endpoint.Machine, 
 	return machines, index.mayLackFindings(q.Report)
 }
 
-// noteClosedPaths marks the regions of a pool that its edge cannot reach, and adds a warning for each.
-func (p *Pool) noteClosedPaths(closed []ClosedPath) {
+// noteClosedPaths marks the regions of a pool that its edge cannot reach, and adds a warning for each,
+// and for a closed port of the pool's app.
+func (p *Pool) noteClosedPaths(closed []ClosedPath, app string) {
 	for _, w := range PathWarnings([]EdgePaths{{p.Edge, p.Home, closed}}) {
-		if i := slices.IndexFunc(p.Regions, func(r Region) bool { return r.Region == w.Region }); i >= 0 {
+		i := slices.IndexFunc(p.Regions, func(r Region) bool { return r.Region == w.Region })
+		if i >= 0 && w.App == "" {
 			p.Regions[i].Because += "; but the edge's path to it is closed"
+			p.Warnings = append(p.Warnings, w.Text())
+		} else if i >= 0 && w.App == app {
 			p.Warnings = append(p.Warnings, w.Text())
 		}
 	}

@@ -120,9 +120,45 @@ func TestAPoolNamesTheClosedPathsToItsRegions(t *testing.T) {
 		"edge a1 in iad cannot reach b1 in fra at 10.0.1.5:32769 (app shop): connections have had no answer for 30 s, " +
 			"so requests that go there fail. In the firewall, open the apps' ports on the workers of fra to the edges' hosts, " +
 			"but only on a private network, because proxies send plain HTTP. " +
-			"To keep an edge's traffic out of fra instead, list only other regions under 'failover' in edge.toml, and restart the edge",
+			"To keep an edge's traffic out of fra instead, list only other regions under 'failover' in edge.toml, and restart the edge. " +
+			"If the proxy has a way there that its edge lacks, set probe_machines = false in edge.toml",
 	}
 	if diff := cmp.Diff(want, linesOf(pool)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestOneClosedPortConcernsOnlyItsApp(t *testing.T) {
+	closed := []poolview.ClosedPath{{Region: "fra", App: "preview", Worker: "b1", Address: "10.0.1.5:32769", Refused: true, HostAnswers: true}}
+	pool := []string{"fra 100 % 1/1: it takes traffic that the home cannot serve", "m3 100 %"}
+	warning := "edge a1 in iad cannot reach b1 in fra at 10.0.1.5:32769 (app preview): connections have been refused for 30 s, " +
+		"so requests that go there fail. Other ports of that host answer. Make the app listen on the port that it publishes, " +
+		"and not only on loopback. If it does, open that port to the edges in the host's firewall"
+	for app, want := range map[string][]string{"shop": pool, "preview": append(pool, warning)} {
+		machines := deadHome()[2:]
+		machines[0].App = app
+		got := poolview.Of(poolview.Query{Edge: "a1", Place: endpoint.Place{Home: "iad"}, ClosedPaths: closed}, machines)
+		if diff := cmp.Diff(want, linesOf(got)); diff != "" {
+			t.Error(app, diff)
+		}
+	}
+	title := poolview.PathWarnings([]poolview.EdgePaths{{Edge: "a1", Home: "iad", Closed: closed}})[0].Warning().Title
+	if want := "Path closed: a machine of app preview in region fra accepts no connections"; title != want {
+		t.Errorf("the title is %q, want %q", title, want)
+	}
+}
+
+func TestAPoolSaysThatASilentRegionsPortsHoldADrain(t *testing.T) {
+	machines := []endpoint.Machine{machineAt("iad", "a1", "m1", "10.0.0.1"), machineAt("fra", "b1", "m3", "10.0.1.5")}
+	machines[0].Drained = true
+	machines[1].Silent = true
+	report := &routerv1.EdgeReport{OpenRegions: []string{"fra"}}
+	want := []string{
+		"iad 0 % 1/1: it is being drained",
+		"fra 100 % 1/1: it does not answer, but its ports do, so it takes traffic that the home cannot serve",
+		"m3 100 %", "m1 backup: its region is being drained",
+	}
+	if diff := cmp.Diff(want, linesOf(poolview.Of(poolview.Query{Place: endpoint.Place{Home: "iad"}, Report: report}, machines))); diff != "" {
 		t.Error(diff)
 	}
 }

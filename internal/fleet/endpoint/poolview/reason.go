@@ -27,6 +27,8 @@ func (q Query) regionReason(r Region, m endpoint.Machine) string {
 		return "home, but fewer than half of its machines are healthy"
 	case home:
 		return "home, and at least half of its machines are healthy"
+	case m.PortsAnswer && r.Share > 0:
+		return "it does not answer, but its ports do, so it takes traffic that the home cannot serve"
 	case m.Silent:
 		return "it does not answer, so it comes last"
 	case r.Share > 0:

@@ -27,14 +27,16 @@ func (a *Answer) applyProbes(probes poolview.Probes) {
 	a.Warnings = append(a.Warnings, probes.Warnings...)
 }
 
-// warnOfClosedPaths names the edges that cannot reach a region in which the app runs.
+// warnOfClosedPaths names the edges that cannot reach a region in which the app runs, or one of its ports.
 func (a *Answer) warnOfClosedPaths(edges []overview.Edge) {
 	var paths []poolview.EdgePaths
 	for _, e := range edges {
 		paths = append(paths, poolview.EdgePaths{Edge: e.Name, Home: e.Home, Closed: e.ClosedPaths})
 	}
 	for _, w := range poolview.PathWarnings(paths) {
-		if slices.ContainsFunc(a.Regions, func(r Region) bool { return r.Region == w.Region && r.AtLeast > 0 }) {
+		runsThere := slices.ContainsFunc(a.Regions, func(r Region) bool { return r.Region == w.Region && r.AtLeast > 0 })
+		isOfOtherApp := w.App != "" && w.App != a.App
+		if runsThere && !isOfOtherApp {
 			a.Warnings = append(a.Warnings, w.Text())
 		}
 	}

@@ -172,7 +172,8 @@ func (j Job) catalog(c *client.Client, cfg template.Config, alive func(context.C
 		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: j.Locality,
 		Home: j.Home, Failover: j.Failover, AllApps: cfg.Apps.All(), Routes: cfg.Routes, Metadata: true,
 		Alive: alive, AliveWithin: template.AliveWithin, NoCanary: !j.canary(cfg.Templates), Unlisted: true,
-		OnHang: func() {}, // the proxy is another process
+		OnHang:   func() {}, // the proxy is another process
+		NoProbes: true,      // the command may run far from it
 	}
 	if !j.Once { // the error of one rendering says why no router answers
 		own.Logger = cfg.Logger

@@ -1565,6 +1565,7 @@ type EdgeReport struct {
 	ProbeFindingCount uint32          `protobuf:"varint,24,opt,name=probe_finding_count,json=probeFindingCount,proto3" json:"probe_finding_count,omitempty"` // of all findings
 	ClosedPaths       []*ClosedPath   `protobuf:"bytes,25,rep,name=closed_paths,json=closedPaths,proto3" json:"closed_paths,omitempty"`                      // sorted by region
 	Requests          *Requests       `protobuf:"bytes,26,opt,name=requests,proto3" json:"requests,omitempty"`                                               // absent if the proxy does not count them
+	OpenRegions       []string        `protobuf:"bytes,27,rep,name=open_regions,json=openRegions,proto3" json:"open_regions,omitempty"`                      // its probes have found open ports there, and are not all failing; sorted, at most 100
 	LaterOrders       []*RegionInfo   `protobuf:"bytes,50,rep,name=later_orders,json=laterOrders,proto3" json:"later_orders,omitempty"`                      // the proxy's orders about the regions for which its router has sent an earlier one; at most 64
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -1768,6 +1769,13 @@ func (x *EdgeReport) GetRequests() *Requests {
 	return nil
 }
 
+func (x *EdgeReport) GetOpenRegions() []string {
+	if x != nil {
+		return x.OpenRegions
+	}
+	return nil
+}
+
 func (x *EdgeReport) GetLaterOrders() []*RegionInfo {
 	if x != nil {
 		return x.LaterOrders
@@ -1851,7 +1859,7 @@ type ProbeFinding struct {
 	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
 	Machine       string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"` // empty for all of the worker's unconfirmed machines at the address
 	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"` // an IP address
-	Finding       string                 `protobuf:"bytes,5,opt,name=finding,proto3" json:"finding,omitempty"` // unreachable, refused or vanished: docs/reference/addresses.md
+	Finding       string                 `protobuf:"bytes,5,opt,name=finding,proto3" json:"finding,omitempty"` // refused, unreachable or dead: docs/reference/addresses.md
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1921,15 +1929,16 @@ func (x *ProbeFinding) GetFinding() string {
 	return ""
 }
 
-// ClosedPath says that a proxy's host has not connected to a routed port of a region for a minute,
+// ClosedPath says that a proxy's host has not connected to a routed port of a region for 30 s,
 // although the machines that it tried are confirmed and healthy.
 type ClosedPath struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	App           string                 `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
 	Worker        string                 `protobuf:"bytes,3,opt,name=worker,proto3" json:"worker,omitempty"`
-	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`  // IP address and port of the last attempt
-	Refused       bool                   `protobuf:"varint,5,opt,name=refused,proto3" json:"refused,omitempty"` // that attempt was refused; otherwise it got no answer
+	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`                             // IP address and port of the last attempt
+	Refused       bool                   `protobuf:"varint,5,opt,name=refused,proto3" json:"refused,omitempty"`                            // that attempt was refused; otherwise it got no answer
+	HostAnswers   bool                   `protobuf:"varint,6,opt,name=host_answers,json=hostAnswers,proto3" json:"host_answers,omitempty"` // another port of that host is open, so only this machine is at fault
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1995,6 +2004,13 @@ func (x *ClosedPath) GetAddress() string {
 func (x *ClosedPath) GetRefused() bool {
 	if x != nil {
 		return x.Refused
+	}
+	return false
+}
+
+func (x *ClosedPath) GetHostAnswers() bool {
+	if x != nil {
+		return x.HostAnswers
 	}
 	return false
 }
@@ -5919,7 +5935,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fOtherRouters\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
-	"\fConfirmation\"\xb4\b\n" +
+	"\fConfirmation\"\xd7\b\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -5948,7 +5964,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x0eprobe_findings\x18\x17 \x03(\v2!.firebreak.router.v1.ProbeFindingR\rprobeFindings\x12.\n" +
 	"\x13probe_finding_count\x18\x18 \x01(\rR\x11probeFindingCount\x12B\n" +
 	"\fclosed_paths\x18\x19 \x03(\v2\x1f.firebreak.router.v1.ClosedPathR\vclosedPaths\x129\n" +
-	"\brequests\x18\x1a \x01(\v2\x1d.firebreak.router.v1.RequestsR\brequests\x12B\n" +
+	"\brequests\x18\x1a \x01(\v2\x1d.firebreak.router.v1.RequestsR\brequests\x12!\n" +
+	"\fopen_regions\x18\x1b \x03(\tR\vopenRegions\x12B\n" +
 	"\flater_orders\x182 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\vlaterOrders\"p\n" +
 	"\bRequests\x12\x12\n" +
 	"\x04sent\x18\x01 \x01(\rR\x04sent\x12\x16\n" +
@@ -5960,14 +5977,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
 	"\amachine\x18\x03 \x01(\tR\amachine\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x18\n" +
-	"\afinding\x18\x05 \x01(\tR\afinding\"\x82\x01\n" +
+	"\afinding\x18\x05 \x01(\tR\afinding\"\xa5\x01\n" +
 	"\n" +
 	"ClosedPath\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12\x16\n" +
 	"\x06worker\x18\x03 \x01(\tR\x06worker\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x18\n" +
-	"\arefused\x18\x05 \x01(\bR\arefused\"\xa2\x01\n" +
+	"\arefused\x18\x05 \x01(\bR\arefused\x12!\n" +
+	"\fhost_answers\x18\x06 \x01(\bR\vhostAnswers\"\xa2\x01\n" +
 	"\x05Place\x12\x12\n" +
 	"\x04home\x18\x01 \x01(\tR\x04home\x128\n" +
 	"\bfailover\x18\x02 \x01(\v2\x1c.firebreak.router.v1.RegionsR\bfailover\x12\x1a\n" +

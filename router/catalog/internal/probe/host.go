@@ -89,7 +89,7 @@ func (h *host) try(now time.Duration) Attempt {
 		h.turn++
 	}
 	socket := netip.AddrPortFrom(h.address, m.nextPort())
-	return Attempt{Address: socket.String(), began: now, socket: socket, machine: m}
+	return Attempt{Address: socket.String(), began: now, socket: socket, region: h.region, machine: m}
 }
 
 func (p *Prober) hostAnswered(a Attempt, now time.Duration) {
@@ -124,7 +124,7 @@ func (p *Prober) setUnreachable(h *host, d time.Duration) {
 	if evidence.Judge(evidence.Evidence{ShortLived: true, Unreachable: d}) == before {
 		return
 	}
-	for _, m := range slices.Clone(h.machines) { // one that vanishes leaves
+	for _, m := range slices.Clone(h.machines) { // a dead one leaves
 		p.judge(m)
 	}
 }

@@ -35,7 +35,7 @@ type machine struct {
 	version string
 	address netip.Addr
 	ports   []uint16
-	host    *host // nil once the machine has vanished, or is forgotten
+	host    *host // nil once the machine is dead, or forgotten
 	index   int   // in host.machines
 
 	open      uint16        // the port that has been open; only it is tried from then on. Zero for none
@@ -43,9 +43,11 @@ type machine struct {
 	refusals  int           // how many probes in a row were refused
 	refusedAt time.Duration // the first refusal of that series
 
-	// Neither a long refusal nor the finding Vanished is forgotten, because whoever opens the port later may
-	// be a stranger.
-	refused time.Duration // the longest so far
+	// These two end when the port is open.
+	refused   time.Duration // the longest series of refusals
+	wasSilent bool          // its host has been unreachable
+
+	isDead  bool // its port has refused while wasSilent was true
 	finding evidence.Finding
 }
 
@@ -129,6 +131,8 @@ func (m *machine) take(port uint16, outcome Outcome, now time.Duration) {
 	case outcome == Open:
 		m.open = port
 		m.refusals = 0
+		m.refused = 0
+		m.wasSilent = false
 	case outcome == NoAnswer:
 		m.refusals = 0
 	default:
@@ -138,16 +142,20 @@ func (m *machine) take(port uint16, outcome Outcome, now time.Duration) {
 		}
 		if m.open != 0 || m.refusals >= len(m.ports) { // each port that counts has refused
 			m.refused = max(m.refused, now-m.refusedAt)
+			m.isDead = m.wasSilent
 		}
 	}
 }
 
 // judge updates the finding of a machine.
 func (p *Prober) judge(m *machine) {
-	if m.host != nil {
-		found := evidence.Evidence{ShortLived: fleet.IsShortLived(m.key.Worker), Unreachable: m.host.unreachable, Refused: m.refused}
-		p.setFinding(m, evidence.Judge(found))
+	if m.host == nil {
+		return
 	}
+	m.wasSilent = m.wasSilent || m.host.unreachable >= patience.Unreachable
+	p.setFinding(m, evidence.Judge(evidence.Evidence{
+		ShortLived: fleet.IsShortLived(m.key.Worker), Unreachable: m.host.unreachable, Refused: m.refused, RefusedAfterSilence: m.isDead,
+	}))
 }
 
 func (p *Prober) setFinding(m *machine, f evidence.Finding) {
@@ -167,7 +175,6 @@ type Finding struct {
 	App     string
 	Address netip.Addr
 	Finding evidence.Finding
-	Refused bool // the finding is Refused, or will be once its host answers
 }
 
 // Findings returns all machines with evidence against them, sorted by their keys.
@@ -175,7 +182,7 @@ func (p *Prober) Findings() (out []Finding) {
 	for _, machines := range p.apps { // in any order
 		for _, m := range machines { // in any order
 			if m.finding != evidence.None {
-				out = append(out, Finding{m.key, m.app, m.address, m.finding, m.refused >= patience.Refused})
+				out = append(out, Finding{m.key, m.app, m.address, m.finding})
 			}
 		}
 	}

@@ -9,6 +9,8 @@
 // A host's silence counts only while a witness answers: a router, or any other host. So a fault of the
 // proxy's own network is no evidence against anyone, unless a router runs on the proxy's host.
 //
+// Probes count only in a region where one has found an open port: see Reach.
+//
 // The same probes find a closed path to a region: see SetPaths.
 package probe
 
@@ -34,6 +36,7 @@ type Attempt struct {
 
 	began   time.Duration
 	socket  netip.AddrPort // zero if it only tries a witness
+	region  string         // likewise empty
 	machine *machine       // nil unless it tries an unconfirmed machine
 	path    *path          // nil unless it tries a path
 }
@@ -61,18 +64,21 @@ type Prober struct {
 	home  queue
 	away  queue
 
-	paths     map[string]*path // by region
+	regions   map[string]*region // those that have been reached
+	paths     map[string]*path   // by region
 	witnesses witnesses
 	batchAt   time.Duration // the earliest time of the next batch
 
-	changed map[string][]Key // see TakeChanged
-	news    bool             // see TakeNews
+	changed        map[string][]Key // see TakeChanged
+	changedRegions []string         // see TakeChangedRegions
+	news           bool             // see TakeNews
 }
 
 // New returns a Prober without machines.
 func New() *Prober {
 	return &Prober{
-		apps: map[string]map[Key]*machine{}, hosts: map[hostKey]*host{}, paths: map[string]*path{}, changed: map[string][]Key{},
+		apps: map[string]map[Key]*machine{}, hosts: map[hostKey]*host{}, regions: map[string]*region{}, paths: map[string]*path{},
+		changed: map[string][]Key{},
 	}
 }
 
@@ -111,18 +117,29 @@ func (p *Prober) Done(a Attempt, outcome Outcome, now time.Duration) {
 	if outcome != NoAnswer && p.isWitness(a) {
 		p.witnesses.answered(a, now)
 	}
+	if outcome == Open && a.region != "" {
+		p.Reach(a.region)
+	}
 	switch {
 	case a.path != nil:
 		p.pathDone(a, outcome, now)
 	case a.machine == nil || a.machine.host == nil: // it was a witness, or is no longer probed
-	case outcome == NoAnswer:
-		a.machine.take(a.socket.Port(), outcome, now)
-		p.hostFailed(a, now)
-	default:
-		p.hostAnswered(a, now)
-		a.machine.take(a.socket.Port(), outcome, now)
-		p.judge(a.machine)
+	case p.HasReached(a.region):
+		p.machineDone(a, outcome, now)
 	}
+}
+
+func (p *Prober) machineDone(a Attempt, outcome Outcome, now time.Duration) {
+	if outcome != Open {
+		p.regionFailed(a, now)
+	}
+	a.machine.take(a.socket.Port(), outcome, now)
+	if outcome == NoAnswer {
+		p.hostFailed(a, now)
+		return
+	}
+	p.hostAnswered(a, now)
+	p.judge(a.machine)
 }
 
 // TakeChanged returns the machines whose finding has changed since the last call, by app.
@@ -135,7 +152,7 @@ func (p *Prober) TakeChanged() map[string][]Key {
 	return changed
 }
 
-// TakeNews reports whether the results of Findings or ClosedPaths have changed since the last call.
+// TakeNews reports whether the results of Findings, ClosedPaths or IsOpen have changed since the last call.
 func (p *Prober) TakeNews() bool {
 	news := p.news
 	p.news = false
