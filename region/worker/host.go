@@ -55,6 +55,7 @@ type sourceState struct {
 	keepsOld    bool            // a part that it cannot list has machines from before such an interruption
 	leftOut     []Problem       // of the last merge
 	ignored     []Problem       // likewise
+	reused      []string        // likewise: the ids of the machines with ReusedPort
 	notes       []note          // likewise
 }
 

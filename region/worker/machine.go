@@ -70,6 +70,9 @@ type Machine struct {
 	// Guess says which port the source has chosen for the service "http" among several, and how to
 	// choose one. 'firebreak status' shows it as a warning, once for the app. It raises no alarm.
 	Guess string
+	// ReusedPort says that the source has picked a port which another app may have had. The machine is
+	// published, and an alarm names the host.
+	ReusedPort bool
 
 	// OnIPv6, if set, is the description that counts on a host whose address is IPv6. It has the same ID.
 	// A source sets it if a port has another number in each address family.
@@ -129,7 +132,8 @@ const (
 	Pending // its checks have no result yet: a machine that has started keeps the health that it had
 )
 
-// equal reports whether two descriptions are the same, apart from Output, Err, Keep, KeepPrefix, Ignored, Guess and OnIPv6.
+// equal reports whether two descriptions are the same, apart from Output, Err, Keep, KeepPrefix, Ignored, Guess,
+// ReusedPort and OnIPv6.
 func (m *Machine) equal(o *Machine) bool {
 	sameWeight := m.Weight == o.Weight || m.Weight != nil && o.Weight != nil && *m.Weight == *o.Weight
 	return m.ID == o.ID && m.App == o.App &&

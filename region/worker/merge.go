@@ -14,7 +14,7 @@ const mergeStep = 1000
 
 // merge makes the entries of a source equal to its last list.
 func (h *host) merge(s *sourceState, now time.Time) {
-	s.leftOut, s.ignored = nil, nil
+	s.leftOut, s.ignored, s.reused = nil, nil, nil
 	s.notes = notesOf(s.list)
 	names := h.appNames(s)
 	ids := make([]string, len(s.list))         // as they are published
@@ -69,6 +69,9 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		}
 		taken++
 		e.kept = false
+		if m.ReusedPort {
+			s.reused = append(s.reused, id)
+		}
 		if e.warning != "" || m.Ignored != "" {
 			s.ignored = append(s.ignored, machineProblem(Ignored, s, m.ID, strings.Trim(e.warning+"; "+m.Ignored, "; ")))
 		}

@@ -31,6 +31,7 @@ const (
 	Ignored     ProblemKind = "a setting of the machine is ignored"
 	Missing     ProblemKind = "keeping machines that the source no longer lists"
 	Unsteady    ProblemKind = "machines keep changing, so their writes are delayed"
+	ReusedPorts ProblemKind = "machines have ports that other apps may have had"
 )
 
 var problemKinds = map[ProblemKind]regionv1.ProblemKind{
@@ -39,6 +40,7 @@ var problemKinds = map[ProblemKind]regionv1.ProblemKind{
 	Ignored:     regionv1.ProblemKind_PROBLEM_KIND_IGNORED,
 	Missing:     regionv1.ProblemKind_PROBLEM_KIND_MISSING,
 	Unsteady:    regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY,
+	ReusedPorts: regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS,
 }
 
 // The limits of one report to the node.
@@ -91,6 +93,9 @@ func (h *host) problems() (out []Problem) {
 			func(id string) bool { return h.limits.unsteady[id] != s.Name })
 		if len(unsteady) > 0 {
 			out = append(out, Problem{Kind: Unsteady, Source: s.Name, Machines: unsteady})
+		}
+		if len(s.reused) > 0 {
+			out = append(out, Problem{Kind: ReusedPorts, Source: s.Name, Machines: slices.Sorted(slices.Values(s.reused))})
 		}
 		single = append(single, s.leftOut...)
 	}

@@ -37,3 +37,15 @@ func TestAHostPublishesTheDescriptionOfItsAddressFamily(t *testing.T) {
 		})
 	}
 }
+
+func TestReusedPortsAreNamedAndCostNoTraffic(t *testing.T) {
+	play(t, func(s *scene) {
+		reused := func(m *worker.Machine) { m.ReusedPort = true }
+		from := (&source{name: "test"}).set(with(udp("b", "dns", 2), reused), with(udp("a", "dns", 1), reused))
+		s.start(from.Source())
+		s.has("a started, b started")
+		s.reports("test: machines have ports that other apps may have had: a, b")
+		from.set(udp("a", "dns", 1), udp("b", "dns", 2))
+		s.reports("")
+	})
+}

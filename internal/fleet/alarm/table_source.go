@@ -7,6 +7,7 @@ const (
 	Ignored  Kind = "setting-ignored"   // a machine is published without one of its labels or keys
 	Missing  Kind = "machines-missing"  // a source came back without its machines
 	Unsteady Kind = "machines-unsteady" // machines keep changing
+	Reused   Kind = "ports-reused"      // Docker hands out ports that it has used before
 	NoDaemon Kind = "daemon-gone"       // the daemon that published a worker's machines does not run
 )
 
@@ -19,6 +20,7 @@ const (
 	SettingIgnored   Cause = "setting-ignored"
 	MachinesMissing  Cause = "machines-missing"
 	MachinesUnsteady Cause = "machines-unsteady"
+	PortsReused      Cause = "ports-reused"
 	DaemonGone       Cause = "daemon-gone"
 )
 
@@ -79,6 +81,18 @@ var sourceRows = []Row{
 			"When such a machine fails, it loses traffic immediately. When it recovers, traffic returns up to 30 seconds late.",
 		},
 		Steps:   []Step{{Text: "Look for a crash loop, or for a health check that alternates between passing and failing."}},
+		Subject: []string{"source"},
+	},
+	{
+		Cause: PortsReused, Kind: Reused, Severity: Warning, Title: "Docker reuses ports",
+		Text: []string{
+			"Docker on worker {worker} did not get fresh ports at its start, so {machines} may have the ports that other apps had.",
+			"A proxy with old addresses can then send requests to the wrong app.",
+		},
+		Steps: []Step{
+			{Text: "On that host, fix what 'journalctl -b -u docker -g fresh-ports' reports. Then run 'systemctl restart docker', which restarts the containers."},
+			{Text: "If Docker does not run as docker.service, give each container a fixed port, as in -p 8081:8080."},
+		},
 		Subject: []string{"source"},
 	},
 	{

@@ -251,6 +251,7 @@ const (
 	ProblemKind_PROBLEM_KIND_MISSING      ProblemKind = 3 // machines stay, although their source no longer lists them
 	ProblemKind_PROBLEM_KIND_UNSTEADY     ProblemKind = 4 // machines change so often that their writes are delayed
 	ProblemKind_PROBLEM_KIND_IGNORED      ProblemKind = 5 // a machine is published without a setting that its source does not know
+	ProblemKind_PROBLEM_KIND_REUSED_PORTS ProblemKind = 6 // machines have ports that other apps may have had
 )
 
 // Enum value maps for ProblemKind.
@@ -262,6 +263,7 @@ var (
 		3: "PROBLEM_KIND_MISSING",
 		4: "PROBLEM_KIND_UNSTEADY",
 		5: "PROBLEM_KIND_IGNORED",
+		6: "PROBLEM_KIND_REUSED_PORTS",
 	}
 	ProblemKind_value = map[string]int32{
 		"PROBLEM_KIND_UNSPECIFIED":  0,
@@ -270,6 +272,7 @@ var (
 		"PROBLEM_KIND_MISSING":      3,
 		"PROBLEM_KIND_UNSTEADY":     4,
 		"PROBLEM_KIND_IGNORED":      5,
+		"PROBLEM_KIND_REUSED_PORTS": 6,
 	}
 )
 
@@ -9605,14 +9608,15 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0eSourceNoteKind\x12 \n" +
 	"\x1cSOURCE_NOTE_KIND_UNSPECIFIED\x10\x00\x12!\n" +
 	"\x1dSOURCE_NOTE_KIND_GUESSED_PORT\x10\x01\x12 \n" +
-	"\x1cSOURCE_NOTE_KIND_NO_MACHINES\x10\x02*\xb4\x01\n" +
+	"\x1cSOURCE_NOTE_KIND_NO_MACHINES\x10\x02*\xd3\x01\n" +
 	"\vProblemKind\x12\x1c\n" +
 	"\x18PROBLEM_KIND_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19PROBLEM_KIND_SOURCE_FAILS\x10\x01\x12\x19\n" +
 	"\x15PROBLEM_KIND_LEFT_OUT\x10\x02\x12\x18\n" +
 	"\x14PROBLEM_KIND_MISSING\x10\x03\x12\x19\n" +
 	"\x15PROBLEM_KIND_UNSTEADY\x10\x04\x12\x18\n" +
-	"\x14PROBLEM_KIND_IGNORED\x10\x05*S\n" +
+	"\x14PROBLEM_KIND_IGNORED\x10\x05\x12\x1d\n" +
+	"\x19PROBLEM_KIND_REUSED_PORTS\x10\x06*S\n" +
 	"\tWaitScope\x12\x1a\n" +
 	"\x16WAIT_SCOPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fWAIT_SCOPE_NODE\x10\x01\x12\x15\n" +

@@ -49,4 +49,5 @@ var causes = map[regionv1.ProblemKind]alarm.Cause{
 	regionv1.ProblemKind_PROBLEM_KIND_IGNORED:      alarm.SettingIgnored,
 	regionv1.ProblemKind_PROBLEM_KIND_MISSING:      alarm.MachinesMissing,
 	regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY:     alarm.MachinesUnsteady,
+	regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS: alarm.PortsReused,
 }

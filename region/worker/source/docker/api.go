@@ -52,6 +52,7 @@ func (s *summary) String() string {
 type container struct {
 	asked   time.Time // just before the request
 	bridges bridges   // set only if mayBindBridge
+	part    part      // of the engine's start
 	podman  bool      // Podman runs it
 	ipv6    bool      // describe it for a host whose address is IPv6
 
@@ -72,7 +73,10 @@ type container struct {
 		StopSignal   string              // a name or a number; empty means SIGTERM
 		StopTimeout  int64               // seconds; -1 means no limit
 	}
-	HostConfig      struct{ NetworkMode string }
+	HostConfig struct {
+		NetworkMode  string
+		PortBindings map[string][]struct{ HostPort string } // as the user has asked, by "8080/tcp"
+	}
 	NetworkSettings struct {
 		Ports    map[string][]struct{ HostIP, HostPort string } // by "8080/tcp"
 		Networks map[string]network

@@ -49,10 +49,11 @@ func New(cfg Config) (worker.Source, error) {
 
 type source struct {
 	// Set by newSource, then constant.
-	cfg     Config
-	client  *client
-	inbox   inbox           // from watch to list
-	results chan inspection // has room for all inspections that run
+	cfg      Config
+	client   *client
+	partFile string
+	inbox    inbox           // from watch to list
+	results  chan inspection // has room for all inspections that run
 
 	// Owned by list.
 	engine      engine
@@ -63,7 +64,7 @@ type source struct {
 }
 
 func newSource(cfg Config, c *client) *source {
-	return &source{cfg: cfg, client: c, results: make(chan inspection, maxInspections), known: map[string]*entry{}}
+	return &source{cfg: cfg, client: c, partFile: partFile, results: make(chan inspection, maxInspections), known: map[string]*entry{}}
 }
 
 // list returns what is known, and starts the inspections that are due. Only the first list after

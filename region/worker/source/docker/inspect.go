@@ -81,6 +81,7 @@ func (s *source) startInspections(ctx context.Context) {
 				if err == nil && c.mayBindBridge() {
 					c.bridges, err = engine.bridges(ctx, s.cfg.Network)
 				}
+				c.part = readPart(s.partFile)
 				s.results <- inspection{e, c, err}
 				s.inbox.notify()
 			}()

@@ -74,6 +74,7 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 	}
 	setProtocols(&m, l.protocols)
 	c.dropGuessedRoutes(&m, l.ports)
+	m.ReusedPort = c.hasReusedPort()
 	m.Guess = c.describeGuess(cfg.Network, l.ports)
 	if c.State.Status == "paused" {
 		m.Check, m.Health, m.Result = check.Check{}, worker.Failing, "the container is paused"
