@@ -8,11 +8,10 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/system/boot"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
-	"github.com/firebreak-dev/firebreak/router/edge"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
-func TestAfterARebootTheFileIsFreshBeforeTheProxyStarts(t *testing.T) {
+func TestAfterARebootTheFileIsFreshAlthoughTheProxyHasNotStarted(t *testing.T) {
 	for name, reload := range map[string]string{"the reload fails": "false", "the reload blocks": "tail -f /dev/null"} {
 		t.Run(name, func(t *testing.T) {
 			r := routertest.Start(t)
@@ -28,9 +27,12 @@ func TestAfterARebootTheFileIsFreshBeforeTheProxyStarts(t *testing.T) {
 			cfg.Templates = []template.Spec{{From: from, To: to, Check: "true", Reload: reload}}
 			r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
 			run(t, cfg)
-			routertest.Eventually(t, boot.ID(), func() string { return edge.RenderedBoot(cfg.Data) })
-			if got, _ := os.ReadFile(to); string(got) != "10.0.0.1" {
-				t.Errorf("the proxy starts with %q", got)
+			routertest.Eventually(t, "10.0.0.1", func() string {
+				got, _ := os.ReadFile(to)
+				return string(got)
+			})
+			if got, _ := os.ReadFile(mark); string(got) != boot.ID() {
+				t.Errorf("the edge has recorded the boot %q", got)
 			}
 		})
 	}

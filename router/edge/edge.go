@@ -240,7 +240,7 @@ func (e *Edge) openFacts() (err error) {
 
 func (e *Edge) openTemplates() (_ io.Closer, err error) {
 	cfg := template.Config{Templates: e.cfg.Templates, Apps: e.cfg.Apps, Partial: e.cfg.Partial, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry}
-	cfg.Booting = e.hasRebooted()
+	cfg.Booting = e.recordBoot()
 	cfg.Routes = e.routes
 	cfg.Proxy = e.cfg.Proxy
 	cfg.Unit = e.proxyUnit()
@@ -328,7 +328,6 @@ func (e *Edge) Run(ctx context.Context) error {
 	}
 	e.catchUp(ctx)
 	start(e.templates.Run)
-	start(e.markBoot)
 	start(e.https.Run)
 	if e.dns != nil {
 		start(e.dns.Run)

@@ -87,7 +87,6 @@ func (r *Renderer) Refused(app string) (topics []scope.Topic) {
 // markDone tells Alive that the changes up to the job's cursor are dealt with.
 func (j *job) markDone() {
 	j.done.Set(j.cursor, j.failure())
-	j.written.Set(j.cursor, nil)
 }
 
 // failure returns why the last update has failed, or nil. Waiting for an answer is no failure.

@@ -4,30 +4,13 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
-// At a boot, the proxy waits for its files, so its reload fails or blocks until it has started.
+// At a boot, the edge may run before the proxy, whose reload then fails or blocks.
 const (
 	proxyStartsWithin = 10 * time.Second
 	reloadAgainAfter  = 500 * time.Millisecond
 )
-
-// Written returns nil once the files show what the catalog shows now, or their update has failed. Unlike
-// Alive, it does not wait for a reload.
-func (r *Renderer) Written(ctx context.Context) error {
-	if r.catalog == nil {
-		return nil
-	}
-	due := progress.Due(ctx, r.catalog)
-	for _, j := range r.jobs {
-		if _, err := j.written.Wait(ctx, due); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // reload has the proxy take the staged changes, and restores the old files if that fails. While the proxy
 // may still be starting, it postpones the reload instead. That needs a check: otherwise the proxy might

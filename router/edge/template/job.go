@@ -31,8 +31,7 @@ type job struct {
 	minInterval time.Duration // between two reloads
 	rowsChanged chan struct{} // of size 1: a query or another input has news
 
-	done    progress.Mark // how far the changes of the catalog are dealt with
-	written progress.Mark // as done, but without the reload
+	done progress.Mark // how far the changes of the catalog are dealt with
 
 	accepted  atomic.Pointer[snapshot]          // of the last update that has succeeded; nil before the first
 	tested    atomic.Pointer[snapshot]          // what the check or the reload of the last update has passed; nil for nothing
@@ -228,7 +227,6 @@ func (j *job) install(ctx context.Context, changes []*change, errs []error, now 
 	refusal = j.files.stage(ctx, needed) // also before a postponed reload, so that a bad change is found at once
 	err := refusal
 	if err == nil && !j.postponed {
-		j.written.Set(j.cursor, nil)
 		if err = j.reload(ctx, needed, now.Add(time.Since(began))); err == nil && !j.postponed {
 			j.nextReload = now.Add(time.Since(began) + j.minInterval)
 			if len(j.home.pending) > 0 {

@@ -29,14 +29,12 @@ type Traefik struct {
 type TraefikPool struct {
 	Name, App, Protocol string
 	Endpoints           []Endpoint
-	Down                bool // the hosts of all machines that are no backups seem down
 }
 
 // TraefikRouter is a route that some public listener serves.
 type TraefikRouter struct {
 	Name, Pool  string // as in Route
 	Wildcard    bool
-	Down        bool     // as in TraefikPool
 	Orders      bool     // it needs the certificate resolver now
 	Secure      bool     // it is served with TLS
 	Middlewares []string // their names, in order
@@ -93,7 +91,7 @@ func (p *pass) traefik() (Traefik, error) {
 			}
 			rule := strings.Join(append([]string{host}, paths[r.Path]...), " && ")
 			out.Routers = append(out.Routers, TraefikRouter{
-				Name: r.Name(), Pool: r.Pool(), Wildcard: s.Wildcard(), Down: seemDown(r.Endpoints()),
+				Name: r.Name(), Pool: r.Pool(), Wildcard: s.Wildcard(),
 				Orders: orders[s.Host] && !r.Closed, Secure: secure, Middlewares: names[r.Settings], Rule: rule,
 			})
 		}
@@ -148,13 +146,9 @@ func traefikPools(pools []Pool) []TraefikPool {
 	out := make([]TraefikPool, len(pools))
 	for i, p := range pools {
 		endpoints := p.Endpoints()
-		out[i] = TraefikPool{Name: p.Name(), App: p.App, Protocol: p.Protocol, Endpoints: endpoints, Down: seemDown(endpoints)}
+		out[i] = TraefikPool{Name: p.Name(), App: p.App, Protocol: p.Protocol, Endpoints: endpoints}
 	}
 	return out
-}
-
-func seemDown(endpoints []Endpoint) bool {
-	return !slices.ContainsFunc(endpoints, func(e Endpoint) bool { return !e.Backup && !e.Suspect && !e.Silent })
 }
 
 func traefikHost(s Site) string {

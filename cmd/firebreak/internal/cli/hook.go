@@ -11,32 +11,29 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/reboot"
 )
 
-// hookCommand has the commands of the units firebreak-boot, firebreak-shutdown and firebreak-edge-boot.
+// hookCommand has the commands of the units firebreak-boot and firebreak-shutdown.
 func hookCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "hook", Short: "Commands that systemd runs at boot and at shutdown", Hidden: true}
 	shutdown := func(ctx context.Context, node reboot.Node) (string, error) {
 		return reboot.BeforeShutdown(ctx, node, reboot.SystemState)
 	}
 	c.AddCommand(
-		oneHook(e, "boot", "Wait until the machines of this host's last boot get no traffic", withNode(reboot.AfterBoot)),
-		oneHook(e, "shutdown", "Take the traffic from this host's machines, if the system shuts down", withNode(shutdown)),
-		oneHook(e, "edge-boot", "Wait until the edge has rendered fresh state in this boot", reboot.BeforeProxy),
+		oneHook(e, "boot", "Wait until the machines of this host's last boot get no traffic", reboot.AfterBoot),
+		oneHook(e, "shutdown", "Take the traffic from this host's machines, if the system shuts down", shutdown),
 	)
 	return c
 }
 
-// hookFunc takes the path of a configuration file, and returns a line for the log.
-type hookFunc func(ctx context.Context, file string) (string, error)
+// hookFunc acts on this host's node, and returns a line for the log.
+type hookFunc func(context.Context, reboot.Node) (string, error)
 
-// withNode passes run the node that a worker.toml names.
-func withNode(run func(context.Context, reboot.Node) (string, error)) hookFunc {
-	return func(ctx context.Context, file string) (string, error) {
-		node, err := reboot.NodeOf(file)
-		if err != nil {
-			return "", err
-		}
-		return run(ctx, node)
+// call passes run the node that a worker.toml names.
+func (run hookFunc) call(ctx context.Context, file string) (string, error) {
+	node, err := reboot.NodeOf(file)
+	if err != nil {
+		return "", err
 	}
+	return run(ctx, node)
 }
 
 // oneHook returns a command that prints one line, and succeeds whatever has happened. A failed unit
@@ -46,7 +43,7 @@ func oneHook(e *env, name, short string, run hookFunc) *cobra.Command {
 	c := &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			line, err := run(c.Context(), file)
+			line, err := run.call(c.Context(), file)
 			out := e.err
 			if err != nil {
 				out = journal.At(journal.Warning, out)
@@ -56,7 +53,7 @@ func oneHook(e *env, name, short string, run hookFunc) *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().StringVarP(&file, "config", "c", "", "the configuration file of the worker daemon, or of the edge")
+	c.Flags().StringVarP(&file, "config", "c", "", "the configuration file of the worker daemon")
 	_ = c.MarkFlagRequired("config") // fails only for an unknown flag
 	return c
 }

@@ -15,7 +15,7 @@ func TestAHookWithoutItsFileLogsOneLineAndSucceeds(t *testing.T) {
 	if err := os.WriteFile(invalid, []byte("sock = 1\nadmin = 'x'\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, hook := range []string{"boot", "shutdown", "edge-boot"} {
+	for _, hook := range []string{"boot", "shutdown"} {
 		for _, file := range []string{invalid, filepath.Join(dir, "missing.toml")} {
 			var out strings.Builder
 			code := cli.Main(t.Context(), cli.Config{Args: []string{"hook", hook, "-c", file}, Out: &out, Err: &out})

@@ -92,9 +92,6 @@ func (l Layout) Disable(ctx context.Context, role config.Role, f config.File) er
 		if err := Systemctl(ctx, role, "disable", "--now"); err != nil {
 			return err
 		}
-		if role == config.RoleEdge {
-			_, _ = systemctl(ctx, "stop", "firebreak-edge-boot") // it outlasts the edge, but does nothing more
-		}
 	}
 	data := f.Shared().Data
 	if !InUse(data) {

@@ -1,7 +1,6 @@
 // Package reboot takes the traffic from a host's machines before the host stops them, and before it
 // starts them again, perhaps on each other's ports. The units firebreak-shutdown and firebreak-boot
-// call it, and hold Docker back until it returns. The unit firebreak-edge-boot does the same for a proxy,
-// whose files may have those old ports.
+// call it. At a boot, Podman and Nomad wait until it returns, and so does a Docker without fresh ports.
 //
 // The node does the writing. This package asks for the write, and waits until proxies can know of
 // it. Each function has a time limit, and nothing is left to undo after an error.

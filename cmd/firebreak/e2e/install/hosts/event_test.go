@@ -75,26 +75,27 @@ func powerOn(hosts ...*hosttest.Host) event {
 	}}
 }
 
-// swapping plays events in which Docker starts anew on the workers. Each container then has the
-// port that another app had.
-func swapping(workers []worker, events ...event) event {
+// withNewPorts plays events in which Docker starts anew on the workers. Left alone, Docker would hand out
+// the same ports again, in any order. The test fails if a container gets a port that was in use before.
+func withNewPorts(workers []worker, events ...event) event {
 	var all []string
 	for _, e := range events {
 		all = append(all, e.name)
 	}
-	return event{strings.Join(all, ", ") + ", with swapped ports", func(w *world) {
-		want := map[worker]ports{}
+	return event{strings.Join(all, ", "), func(w *world) {
+		before := map[worker][]string{}
 		for _, h := range workers {
-			want[h] = w.swapPortsAtNextStart(h)
+			before[h] = slices.Collect(maps.Values(w.portsOf(h)))
 		}
 		for _, e := range events {
 			e.play(w)
 		}
 		for _, h := range workers {
-			if got := w.portsOf(h); !maps.Equal(got, want[h]) {
-				w.t.Fatalf("the containers on %s have the ports %v, want %v", h.Name, got, want[h])
+			for id, port := range w.portsOf(h) {
+				if slices.Contains(before[h], port) {
+					w.t.Errorf("container %.12s on %s has the port %s, and the ports before were %v", id, h.Name, port, before[h])
+				}
 			}
-			w.swaps++
 		}
 	}}
 }

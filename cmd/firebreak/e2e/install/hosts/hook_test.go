@@ -24,15 +24,17 @@ func newLoneHost(t *testing.T) (*world, *hosttest.Host) {
 
 func (w *world) awaitStarted() { w.await(w.first, "firebreak machine list", "started", "passing") }
 
-func TestTheBootHookDelaysDockerByFiveSecondsAtMost(t *testing.T) {
+// A range that is too small to divide leaves Docker without fresh ports.
+func TestTheBootHookDelaysADockerWithoutFreshPortsByFiveSecondsAtMost(t *testing.T) {
 	w, h := newLoneHost(t)
+	run(t, h, "echo net.ipv4.ip_local_port_range=40000 45000 >/etc/sysctl.d/90-small.conf")
 	rebootAfter := func(script, wantLog, wantState string) {
 		t.Helper()
 		run(t, h, script)
 		must(t, h.Reboot(t.Context()))
 		w.logHooks(h)
 		took := since(t, h, "firebreak-boot", "StateChange")
-		if docker := since(t, h, "docker", "InactiveExit"); docker < took || took > 5*time.Second {
+		if docker := since(t, h, "docker", "ExecMainStart"); docker < took || took > 5*time.Second {
 			t.Errorf("after %s: the hook took %v, and Docker started after %v", script, took, docker)
 		}
 		if got := hookLog(t, h, "boot", 0); !strings.Contains(got, wantLog) {
@@ -54,6 +56,17 @@ func TestTheBootHookDelaysDockerByFiveSecondsAtMost(t *testing.T) {
 	const hang = "[Service]\nExecStart=\nExecStart=sh -c 'trap \"\" TERM; sleep infinity'\n"
 	must(t, h.Write(t.Context(), "/etc/systemd/system/firebreak-boot.service.d/hang.conf", []byte(hang)))
 	rebootAfter("true", "", "failed")
+}
+
+func TestDockerWithFreshPortsDoesNotWaitForTheBootHook(t *testing.T) {
+	w, h := newLoneHost(t)
+	const hang = "[Service]\nExecStart=\nExecStart=sh -c 'until systemctl is-active docker; do sleep 0.2; done'\nTimeoutStartSec=60\n"
+	must(t, h.Write(t.Context(), "/etc/systemd/system/firebreak-boot.service.d/hang.conf", []byte(hang)))
+	must(t, h.Reboot(t.Context()))
+	if got := run(t, h, "echo $(systemctl is-active firebreak-boot docker)"); got != "active active" {
+		t.Errorf("a hook that waits for Docker, and Docker, are: %s", got)
+	}
+	w.awaitStarted()
 }
 
 // ordinary is a unit that records whether the shutdown hook had ended when the unit was stopped. It
@@ -100,41 +113,5 @@ func TestTheShutdownHookEndsBeforeOtherUnitsStop(t *testing.T) {
 	run(t, h, "firebreak leave --force --allow-shrink")
 	if left := run(t, h, "systemctl list-units --plain --no-legend 'firebreak-*'"); left != "" {
 		t.Errorf("leave has left:\n%s", left)
-	}
-}
-
-func TestTheEdgeBootHookDelaysTheProxyByFiveSecondsAtMost(t *testing.T) {
-	w, iad := newPairs(t)
-	h := iad.edge
-	rebootWith := func(wantLog string) {
-		t.Helper()
-		must(t, h.Reboot(t.Context()))
-		begun := timestampOf(t, h, "firebreak-edge-boot", "InactiveExit")
-		took := timestampOf(t, h, "firebreak-edge-boot", "StateChange") - begun
-		nginx := timestampOf(t, h, "nginx", "InactiveExit") - begun
-		log := hookLog(t, h, "edge-boot", 0)
-		t.Logf("the hook took %v, nginx started after %v: %q", took, nginx, log)
-		if nginx < took || took > 5*time.Second || !strings.Contains(log, wantLog) {
-			t.Errorf("want nginx after the hook, 5 s at most, and %q", wantLog)
-		}
-		w.awaitRoutes(pair)
-	}
-	w.awaitRoutes(pair)
-	rebootWith("has rendered fresh state")
-
-	before := timestampOf(t, h, "firebreak-edge-boot", "InactiveExit")
-	run(t, h, "systemctl restart firebreak-edge nginx")
-	if timestampOf(t, h, "firebreak-edge-boot", "InactiveExit") != before {
-		t.Error("a restart of the edge or of nginx has run the hook again")
-	}
-
-	for _, worker := range iad.workers {
-		run(t, worker.Host, "systemctl stop firebreak-region")
-	}
-	run(t, w.first, "systemctl stop 'firebreak-*'")
-	rebootWith("may start with old addresses")
-
-	if left := run(t, h, "dpkg -r firebreak >/dev/null 2>&1; systemctl list-units --plain --no-legend 'firebreak-*'"); left != "" {
-		t.Errorf("the removal of the package has left:\n%s", left)
 	}
 }

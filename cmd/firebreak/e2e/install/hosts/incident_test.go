@@ -39,7 +39,7 @@ var regionIncidents = []incident{
 	{name: "all checks of an app fail", play: (*scene).failingChecks, outage: true, needs: anyRouter},
 	{name: "a retry loop", play: (*scene).retryLoop},
 	{name: "staging claims a route", play: (*scene).claimedRoute, needs: operator},
-	{name: "a reboot swaps ports", play: (*scene).rebootWorker, needs: anyRouter},
+	{name: "a worker reboots", play: (*scene).rebootWorker, needs: anyRouter},
 	{name: "a host gets a new IP", play: (*scene).newAddress, needs: anyRouter},
 	{name: "a worker loses power", play: (*scene).cutWorker, outage: true, needs: anyRouter},
 	{name: "a region loses power", play: (*scene).cutRegion, outage: true, needs: anyRouter},
@@ -170,9 +170,9 @@ func (s *scene) claimedRoute() {
 	s.hold()
 }
 
-// whileOff turns workers off, holds the incident, and boots them with swapped ports.
+// whileOff turns workers off, holds the incident, and boots them.
 func (s *scene) whileOff(workers []worker, turnOff func()) {
-	swapping(workers, event{play: func(w *world) {
+	withNewPorts(workers, event{play: func(w *world) {
 		defer powerOn((&region{workers: workers}).workerHosts()...).play(w)
 		turnOff()
 		s.hold()

@@ -40,12 +40,13 @@ func (s *scene) killEdge() {
 	s.hold()
 }
 
-// hangProxy deploys one app only. Two could swap their ports, and a proxy that hangs cannot load that: the
-// manual names this limit.
+// hangProxy deploys both apps and restarts Docker, which could swap their ports if they were not fresh. The
+// requests that queue meanwhile go to the old ports.
 func (s *scene) hangProxy() {
 	defer run(s.t, s.region.edge, "systemctl kill --signal CONT "+s.region.kind)
 	run(s.t, s.region.edge, "systemctl kill --signal STOP "+s.region.kind)
-	s.compose(s.victim, nextRelease(), "docker compose up -d web")
+	s.compose(s.victim, nextRelease(), "docker compose up -d")
+	withNewPorts([]worker{s.victim}, command(s.victim.Host, "systemctl restart docker")).play(s.world)
 	s.await(s.victim.Host, "curl --max-time 2 http://"+s.region.edge.IP+"/ 2>&1 || true", "timed out")
 	s.hold()
 }

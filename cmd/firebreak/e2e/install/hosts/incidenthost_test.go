@@ -19,7 +19,7 @@ func (s *scene) hangDocker() {
 }
 
 func (s *scene) stopDocker() {
-	swapping([]worker{s.victim}, event{play: func(*world) {
+	withNewPorts([]worker{s.victim}, event{play: func(*world) {
 		defer run(s.t, s.victim.Host, "systemctl start docker")
 		run(s.t, s.victim.Host, "systemctl stop docker")
 		s.awaitAlarm(s.victim.Host, "Source failing")
@@ -72,7 +72,7 @@ func (s *scene) fillDisk() {
 	s.hold()
 }
 
-// staleNode stops a node before the victim's containers swap their ports. That node then returns with
+// staleNode stops a node before the victim's containers get other ports. That node then returns with
 // the old ports, while the nodes that know better are down.
 func (s *scene) staleNode() {
 	i := slices.Index(s.region.workers, s.victim)
@@ -85,7 +85,7 @@ func (s *scene) staleNode() {
 		}
 	}()
 	run(s.t, stale.Host, "systemctl stop firebreak-region")
-	swapping([]worker{s.victim}, command(s.victim.Host, "systemctl restart docker")).play(s.world)
+	withNewPorts([]worker{s.victim}, command(s.victim.Host, "systemctl restart docker")).play(s.world)
 	s.awaitContainers(s.victim)
 	for _, h := range []worker{s.victim, third} {
 		run(s.t, h.Host, "systemctl kill --signal KILL firebreak-region; systemctl stop firebreak-region")

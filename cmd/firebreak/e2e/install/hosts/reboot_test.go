@@ -8,7 +8,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	hook "github.com/firebreak-dev/firebreak/internal/ops/setup/reboot"
 )
 
 // The workers take turns, so the node that the router watches has its turn too. Each is the only host of
@@ -26,17 +25,16 @@ func TestNoRequestReachesTheWrongAppAfterARebootOrAPowerCut(t *testing.T) {
 	var reboots, cuts []event
 	for i := range rounds(t) {
 		h := hosts[i%len(hosts)]
-		reboots = append(reboots, swapping([]worker{h}, reboot(h.Host)))
+		reboots = append(reboots, withNewPorts([]worker{h}, reboot(h.Host)))
 		outage := []event{cut(h.Host), powerOn(h.Host)}
 		if i/len(hosts)%2 == 1 { // in every second turn, the host is off for long enough to count as dead
 			outage = slices.Insert(outage, 1, traffic, traffic)
 		}
-		cuts = append(cuts, swapping([]worker{h}, outage...))
+		cuts = append(cuts, withNewPorts([]worker{h}, outage...))
 	}
 	judgeAll := func(kind string, events []event) judge.Results {
-		w.swaps = 0
 		results := w.judge(apps, events...)
-		t.Logf("%d %s, %d with swapped ports\none copy:   %v\ntwo copies: %v", len(events), kind, w.swaps,
+		t.Logf("%d %s\none copy:   %v\ntwo copies: %v", len(events), kind,
 			results.Where(forApps(oneCopy...)).Count(), results.Where(forApps(twoCopies...)).Count())
 		checkApps(t, results)
 		return results
@@ -61,14 +59,14 @@ func newPairs(t *testing.T) (*world, *region) {
 
 func TestNoRequestReachesTheWrongAppAfterAllWorkersReboot(t *testing.T) {
 	w, iad := newPairs(t)
-	checkApps(t, w.judge(pair, swapping(iad.workers, reboot(iad.workerHosts()...))))
+	checkApps(t, w.judge(pair, withNewPorts(iad.workers, reboot(iad.workerHosts()...))))
 	w.awaitHealthy()
 }
 
 // The edge stops before it hears of the workers' shutdown, and its host boots last.
 func TestNoRequestReachesTheWrongAppAfterAllHostsReboot(t *testing.T) {
 	w, iad := newPairs(t)
-	checkApps(t, w.judge(pair, swapping(iad.workers, reboot(append(iad.workerHosts(), w.first, iad.edge)...))))
+	checkApps(t, w.judge(pair, withNewPorts(iad.workers, reboot(append(iad.workerHosts(), w.first, iad.edge)...))))
 	w.awaitHealthy()
 }
 
@@ -85,7 +83,7 @@ func TestNoRequestReachesTheWrongAppAfterAPowerCutOfARegion(t *testing.T) {
 	w, iad := newPairs(t)
 	all := iad.workerHosts()
 	checkApps(t, w.judge(pair,
-		swapping(iad.workers[1:], cut(all...), longOutage, powerOn(all[1]), traffic, powerOn(all[2]))))
+		withNewPorts(iad.workers[1:], cut(all...), longOutage, powerOn(all[1]), traffic, powerOn(all[2]))))
 }
 
 // A third node stays up, so the node of the host that returns is soon ready.
@@ -95,26 +93,16 @@ func TestNoRequestReachesTheWrongAppAfterAPowerCutOfAllItsHosts(t *testing.T) {
 	for _, h := range hosts {
 		w.dockerRunForGood(h, pair...)
 	}
-	checkApps(t, w.judge(pair, swapping(hosts[:1], cut(hosts[0].Host, hosts[1].Host), longOutage, powerOn(hosts[0].Host))))
+	checkApps(t, w.judge(pair, withNewPorts(hosts[:1], cut(hosts[0].Host, hosts[1].Host), longOutage, powerOn(hosts[0].Host))))
 }
 
-// checkNewRequests is checkApps without the requests that nginx was already retrying when the hosts
-// booted. nginx tries up to ten machines of the list that it had when the request came, a second each.
-// While no node is ready, Docker waits for BootWithin, so a shorter request began after the edge could know.
-func checkNewRequests(t *testing.T, results judge.Results) {
-	t.Helper()
-	isOld := func(r judge.Result) bool { return r.Took >= hook.BootWithin }
-	t.Logf("%d older requests have reached the wrong app", len(results.Where(isOld).Where(judge.Result.WrongApp)))
-	checkApps(t, results.Where(func(r judge.Result) bool { return !isOld(r) }))
-}
-
-// The hosts are back before the router has missed them, so nginx has not shortened its retries.
+// The hosts are back before the router has missed them, and while nginx still retries their old addresses.
 func TestNoRequestReachesTheWrongAppAfterABriefPowerCutOfARegion(t *testing.T) {
 	w, iad := newPairs(t)
 	all := iad.workerHosts()
-	checkNewRequests(t, w.judge(pair, swapping(iad.workers[1:], cut(all...), powerOn(all[1:]...))))
+	checkApps(t, w.judge(pair, withNewPorts(iad.workers[1:], cut(all...), powerOn(all[1:]...))))
 	powerOn(all[0]).play(w)
-	checkNewRequests(t, w.judge(pair, swapping(iad.workers[1:], cut(append(iad.workerHosts(), iad.edge)...), powerOn(iad.edge, all[1], all[2]))))
+	checkApps(t, w.judge(pair, withNewPorts(iad.workers[1:], cut(append(iad.workerHosts(), iad.edge)...), powerOn(iad.edge, all[1], all[2]))))
 }
 
 func TestAStoppedDockerStaysStoppedAndReturnsWithoutAWrongAnswer(t *testing.T) {
@@ -129,11 +117,11 @@ func TestAStoppedDockerStaysStoppedAndReturnsWithoutAWrongAnswer(t *testing.T) {
 	}}
 	served := event{"the containers get traffic", func(w *world) { w.awaitContainers(h) }}
 	checkApps(t, w.judge(pair,
-		swapping([]worker{h},
+		withNewPorts([]worker{h},
 			command(h.Host, "systemctl stop docker"), traffic, traffic, traffic, staysStopped,
 			command(h.Host, "systemctl restart firebreak-worker"), traffic, staysStopped,
 			command(h.Host, "systemctl start docker"), served),
-		swapping([]worker{h}, command(h.Host, "systemctl restart docker"), served),
+		withNewPorts([]worker{h}, command(h.Host, "systemctl restart docker"), served),
 	))
 	w.awaitHealthy()
 }

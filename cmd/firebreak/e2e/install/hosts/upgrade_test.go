@@ -150,7 +150,7 @@ func TestAFleetOfThePreviousReleaseGoesUpHostByHost(t *testing.T) {
 	install := event{"install everywhere", func(*world) { u.install(u.hosts()...) }}
 	u.stage("with the new package", install, deploy(iad, v2), u.addRoute(iad.workers[2], "wiki"))
 	u.stage("up", u.up(early), deploy(iad, v1), u.addRoute(iad.workers[0], "blog"), u.up(late))
-	u.stage("at this release", u.joinAgain(), swapping(fra.workers[:1], reboot(fra.workers[0].Host)))
+	u.stage("at this release", u.joinAgain(), withNewPorts(fra.workers[:1], reboot(fra.workers[0].Host)))
 	u.awaitRoute("blog")
 	u.awaitRoute("wiki")
 }

@@ -39,7 +39,6 @@ type world struct {
 
 	log    *judge.Log // the results of the running call of judge
 	routes int        // how many routes that call has
-	swaps  int        // starts of Docker at which all containers of a host swapped their ports
 }
 
 // region has hosts that run containers, and one host with an edge and nginx.

@@ -27,27 +27,18 @@ func (h *oneHost) deadMachine(region, id string, changes ...func(*regionv1.Machi
 	return routertest.Healthy(region, id, "127.0.0.1", append(changes, service)...)
 }
 
-// renderDeadApps returns the file of an example. Only the app "up" answers. The name of each other app
-// says what the edge knows of its dead hosts.
-func (h *oneHost) renderDeadApps(name string) (path string) {
+// renderDeadApp returns the file of an example. The app "up" answers, and the hosts of "dead" have no power.
+func (h *oneHost) renderDeadApp(name string) (path string) {
 	h.Set("up", h.machine("a"))
-	h.Set("suspect", h.deadMachine("iad", "a", routertest.Suspect), h.deadMachine("iad", "b", routertest.Suspect))
-	h.Set("silent", h.deadMachine("ams", "a"), h.deadMachine("ams", "b"))
-	h.Set("half-silent", h.deadMachine("ams", "a"), h.deadMachine("iad", "b"))
+	h.Set("dead", h.deadMachine("iad", "a", routertest.Suspect), h.deadMachine("iad", "b", routertest.Suspect))
 	text, _ := proxyconfig.Text(name)
-	text = strings.ReplaceAll(text, "listen 8080", "listen LISTEN") +
-		`{{range apps}}{{range endpoints .}}{{if .Silent}}# silent machine{{end}}{{end}}{{end}}# end`
+	text = strings.ReplaceAll(text, "listen 8080", "listen LISTEN") + "# end"
 	path = h.path("rendered.yml")
-	count := func(s string) func() int {
-		return func() int {
-			rendered, _ := os.ReadFile(path)
-			return strings.Count(string(rendered), s)
-		}
-	}
 	h.startEdge(template.Spec{From: h.write("template", text), To: path})
-	routertest.Eventually(h.t, 1, count("# end"))
-	h.Silence("ams")
-	routertest.Eventually(h.t, 3, count("# silent machine"))
+	routertest.Eventually(h.t, true, func() bool {
+		rendered, _ := os.ReadFile(path)
+		return strings.Contains(string(rendered), "# end")
+	})
 	return path
 }
 
@@ -70,13 +61,12 @@ func (h *oneHost) checkTries(want map[string]int, count func(line, app string) i
 	}
 }
 
-// A longer request could outlast the boot hook of a host that returns, and reach another app there.
-func TestNginxGivesUpEarlyOnlyIfAllHostsSeemDown(t *testing.T) {
+func TestNginxGivesUpAfterTenTries(t *testing.T) {
 	h := newOneHost(t, realproxy.Nginx)
 	const main = `daemon off; pid pid; events {} http { log_format tries "$host $upstream_addr"; access_log tries.log tries; %s include %s; }`
-	conf := h.write("nginx.conf", fmt.Sprintf(main, nginxTempPaths, h.renderDeadApps("nginx")))
+	conf := h.write("nginx.conf", fmt.Sprintf(main, nginxTempPaths, h.renderDeadApp("nginx")))
 	h.startProxy("-p", h.dir, "-e", "stderr", "-c", conf)
-	h.checkTries(map[string]int{"suspect": 4, "silent": 4, "half-silent": 10}, func(line, app string) int {
+	h.checkTries(map[string]int{"dead": 10}, func(line, app string) int {
 		if !strings.HasPrefix(line, app+" ") {
 			return 0
 		}
@@ -84,12 +74,12 @@ func TestNginxGivesUpEarlyOnlyIfAllHostsSeemDown(t *testing.T) {
 	})
 }
 
-func TestTraefikGivesUpEarlyOnlyIfAllHostsSeemDown(t *testing.T) {
+func TestTraefikGivesUpAfterTwentyTries(t *testing.T) {
 	h := newOneHost(t, realproxy.Traefik)
-	h.startProxy("--entrypoints.web.address="+h.listen, "--providers.file.filename="+h.renderDeadApps("traefik"),
+	h.startProxy("--entrypoints.web.address="+h.listen, "--providers.file.filename="+h.renderDeadApp("traefik"),
 		"--log.filepath="+h.path("tries.log"), "--log.format=json", "--log.level=DEBUG", // the access log has no retries
 		"--global.checkNewVersion=false", "--global.sendAnonymousUsage=false")
-	h.checkTries(map[string]int{"suspect": 7, "silent": 7, "half-silent": 20}, func(line, app string) (attempt int) {
+	h.checkTries(map[string]int{"dead": 20}, func(line, app string) (attempt int) {
 		if _, rest, _ := strings.Cut(line, "New attempt "); strings.Contains(rest, "/"+app) {
 			_, _ = fmt.Sscan(rest, &attempt) // without a number, the line does not count
 		}
