@@ -200,7 +200,7 @@ func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
 	cfg := n.cfg
 	source := &readiness.Replica{
 		Self: record.Node(cfg.Node), Started: n.started, Store: n.db, Index: n.hub,
-		Peers: n.mesh.Peers, Survey: n.peers.Survey, OwnSeed: n.ownSeed, Expiry: n.expiry,
+		Peers: n.mesh.Peers, Workers: n.hub.Workers, Survey: n.peers.Survey, OwnSeed: n.ownSeed, Expiry: n.expiry,
 	}
 	n.members = member.New(member.Config{
 		Self: cfg.Node, Started: n.started, Store: n.db, Index: n.hub, Peers: n.mesh.Peers, Known: source.All,

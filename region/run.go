@@ -87,6 +87,7 @@ func (n *Node) serve(ctx context.Context) error {
 	start("clock", n.clock.Run)
 	start("removal of ended machines", n.sweeper.Run)
 	start("worker row", n.afterLoad(n.maintainWorkerRow))
+	start("end of the goodbye", n.afterLoad(n.endGoodbye))
 	services.Go(func() error {
 		<-ctx.Done()
 		n.stopping.Store(true)
@@ -138,4 +139,13 @@ func (n *Node) maintainWorkerRow(ctx context.Context) error {
 		return err
 	}
 	return n.reconciliation.WatchEvictions(ctx)
+}
+
+// endGoodbye erases the goodbye of an earlier start, once this node has caught up with its region.
+func (n *Node) endGoodbye(ctx context.Context) error {
+	if n.readiness.WaitJoined(ctx) != nil {
+		return nil
+	}
+	n.workerRow.joinedIn.Store(n.db.Incarnation().Boot)
+	return n.workerRow.write(ctx)
 }

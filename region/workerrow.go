@@ -12,7 +12,8 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// workerRow writes the node's locality and gateway address into the row of its worker.
+// workerRow writes the node's locality and gateway address into the row of its worker, and erases an
+// outdated goodbye there.
 type workerRow struct {
 	locality string
 	gateway  func() string // returns the address for routers; empty while the node is no gateway
@@ -22,7 +23,8 @@ type workerRow struct {
 	seed     uint64       // for the pauses between attempts
 	log      *slog.Logger
 
-	steppedDown atomic.Bool // the standby has stepped down since its start
+	steppedDown atomic.Bool   // the standby has stepped down since its start
+	joinedIn    atomic.Uint64 // the boot of this start, once the node has caught up with its region
 }
 
 // write repeats the write until it succeeds or ctx ends. It returns an error only if the
@@ -47,6 +49,9 @@ func (r *workerRow) write(ctx context.Context) error {
 
 func (r *workerRow) update(w *table.Worker) {
 	w.Locality = r.locality
+	if w.Goodbye().Start < r.joinedIn.Load() {
+		w.SetGoodbye(table.Goodbye{})
+	}
 	if address := r.gateway(); address != "" || !r.standby || r.steppedDown.Load() {
 		w.Gateway = address
 	}

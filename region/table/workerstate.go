@@ -34,13 +34,45 @@ func (w *Worker) SetRestoreState(s RestoreState) {
 	}
 }
 
-// setState adds the fields of a struct to the node's state.
-func (w *Worker) setState(v any) {
+// Goodbye says that a worker's host shuts down in an orderly way. The zero value means none.
+type Goodbye struct {
+	Start uint64 `json:"start"` // the boot of the node's incarnation that has said it
+	At    int64  `json:"at"`    // Unix milliseconds
+}
+
+type goodbyeState struct {
+	Goodbye Goodbye `json:"goodbye,omitzero"`
+}
+
+// Goodbye returns the worker's goodbye.
+func (w Worker) Goodbye() Goodbye {
+	var s goodbyeState
+	if strings.Contains(w.Capacity, `"goodbye"`) {
+		_ = json.Unmarshal(objectOf(w.Capacity)[trait.Key], &s) // a user's value counts as none
+	}
+	return s.Goodbye
+}
+
+// SetGoodbye stores or erases the worker's goodbye. The other keys of its capacity stay.
+func (w *Worker) SetGoodbye(g Goodbye) {
+	if g != w.Goodbye() {
+		w.setState(goodbyeState{g}, "goodbye")
+	}
+}
+
+// setState removes some keys from the node's state, and then adds the fields of a struct.
+func (w *Worker) setState(v any, remove ...string) {
 	fields := objectOf(w.Capacity)
 	state := objectOf(string(fields[trait.Key]))
+	for _, key := range remove {
+		delete(state, key)
+	}
 	added, _ := json.Marshal(v)       // booleans and numbers always encode,
 	_ = json.Unmarshal(added, &state) // and so does JSON that was just parsed
 	fields[trait.Key], _ = json.Marshal(state)
+	if len(state) == 0 {
+		delete(fields, trait.Key)
+	}
 	text, _ := json.Marshal(fields)
 	w.Capacity = string(text)
 }
@@ -57,9 +89,11 @@ func objectOf(text string) (fields map[string]json.RawMessage) {
 func (w *Worker) SetCapacity(capacity string) {
 	r, isReplica := w.Replica()
 	restore := w.RestoreState()
+	goodbye := w.Goodbye()
 	w.Capacity = capacity
 	if isReplica {
 		w.SetReplica(r)
 	}
 	w.SetRestoreState(restore)
+	w.SetGoodbye(goodbye)
 }

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -15,17 +18,30 @@ import (
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// NodeOf returns the node whose socket a worker.toml names. Each request opens a connection of its own,
-// so the node need not run yet. On a copy of a host it returns an error, because that node never runs.
-func NodeOf(workerFile string) (Node, error) {
-	f, err := config.Load(config.RoleWorker, workerFile)
+// NodeOf returns the node whose socket a worker.toml names, or without that file the region.toml beside
+// it. Each request opens a connection of its own, so the node need not run yet. On a copy of a host it
+// returns an error, because that node never runs.
+func NodeOf(file string) (Node, error) {
+	f, err := config.Load(config.RoleWorker, file)
+	regionFile := filepath.Join(filepath.Dir(file), "region.toml")
+	if _, missing := os.Stat(regionFile); missing == nil && errors.Is(err, fs.ErrNotExist) {
+		file = regionFile
+		f, err = config.Load(config.RoleRegion, file)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("find the node's socket: %w", err)
 	}
-	if err := (clone.Role{Path: workerFile, File: f}).CheckRecord(); err != nil {
+	if err := (clone.Role{Path: file, File: f}).CheckRecord(); err != nil {
 		return nil, err
 	}
-	return socket{client.Exactly(client.Settings{Socket: f.(*config.Worker).Socket}, client.DefaultTimeout)}, nil
+	var settings client.Settings
+	switch f := f.(type) {
+	case *config.Worker:
+		settings.Socket = f.Socket
+	case *config.Region:
+		settings.Socket = f.Socket
+	}
+	return socket{client.Exactly(settings, client.DefaultTimeout)}, nil
 }
 
 type socket struct{ client *client.Client }

@@ -49,6 +49,7 @@ func (l *Ledger) EndEarlierBoots(ctx context.Context) (BootEnd, error) {
 }
 
 // EndThisBoot stops the machines of this boot, whatever their daemon publishes in the next minutes.
+// Then it says goodbye, so that the region's other nodes are ready without this one.
 func (l *Ledger) EndThisBoot(ctx context.Context) (out BootEnd, err error) {
 	unlock, err := l.lockWrites(ctx)
 	if err != nil {
@@ -56,7 +57,11 @@ func (l *Ledger) EndThisBoot(ctx context.Context) (out BootEnd, err error) {
 	}
 	defer unlock()
 	l.boot.shutdown = time.Now()
-	err = l.applyBoot(ctx, &out)
+	if err := l.applyBoot(ctx, &out); err != nil {
+		return out, err
+	}
+	goodbye := table.Goodbye{Start: l.cfg.Store.Incarnation().Boot, At: l.cfg.Now().UnixMilli()}
+	err = l.setWorker(ctx, func(w *table.Worker) { w.SetGoodbye(goodbye) }, &out.Written)
 	return out, err
 }
 

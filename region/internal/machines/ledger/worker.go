@@ -17,6 +17,12 @@ func (l *Ledger) SetWorker(ctx context.Context, change func(*table.Worker)) (out
 		return out, err
 	}
 	defer unlock()
+	err = l.setWorker(ctx, change, &out)
+	return out, err
+}
+
+// setWorker is SetWorker for a caller that holds the write lock. It adds the write to out.
+func (l *Ledger) setWorker(ctx context.Context, change func(*table.Worker), out *Written) error {
 	commit, err := l.update(ctx, throttle.Urgent, func(tx store.Tx) error {
 		w := table.Worker{State: table.WorkerActive}
 		row, ok, err := tx.Get(table.Workers, record.Of(string(l.cfg.Worker)))
@@ -30,9 +36,8 @@ func (l *Ledger) SetWorker(ctx context.Context, change func(*table.Worker)) (out
 		w.Worker = l.cfg.Worker
 		return tx.Put(table.Workers, w.Row())
 	})
-	if err != nil {
-		return out, err
+	if err == nil {
+		out.add(commit, 1)
 	}
-	out.add(commit, 1)
-	return out, nil
+	return err
 }

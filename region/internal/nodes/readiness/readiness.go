@@ -6,7 +6,8 @@
 // A node is ready if it has caught up since its start with more than half of the known
 // nodes, including itself. Only peers count that were ready since their own start. It is
 // also ready if it has caught up with all known nodes. The last node of a region, whose
-// other nodes were evicted, is ready alone. Expired hosts count like evicted ones.
+// other nodes were evicted, is ready alone. Expired hosts count like evicted ones. So does a host
+// that has said goodbye, until its node starts again.
 // No node is ready while a record is withheld that could be a machine. A [Newcomer] is not ready either.
 //
 // Consequence: if all nodes of a region restart, its answers are stale until the last
@@ -22,6 +23,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Answer tells how a known node took part in a round.
@@ -117,4 +119,26 @@ func Known(self record.Node, starts []record.Incarnation, peers []Peer, evicted 
 		see(p.Node, p.Boot)
 	}
 	return slices.Sorted(maps.Keys(known))
+}
+
+// Goodbyes returns the other nodes whose hosts have shut down in an orderly way, with the boots in
+// which they said so.
+//
+// Hosts that shut down together may each have the other's goodbye. If they came back in a partition,
+// both would be ready. So a node keeps its own goodbye until it is ready again, and meanwhile accepts only
+// earlier ones. Any clocks will do for that, as long as all nodes compare the same numbers.
+func Goodbyes(self record.Node, workers []table.Worker) map[record.Node]uint64 {
+	var own table.Goodbye
+	if i := slices.IndexFunc(workers, func(w table.Worker) bool { return record.Node(w.Worker) == self }); i >= 0 {
+		own = workers[i].Goodbye()
+	}
+	boots := map[record.Node]uint64{}
+	for _, w := range workers {
+		g := w.Goodbye()
+		isEarlier := own.Start == 0 || g.At < own.At
+		if g.Start != 0 && isEarlier {
+			boots[record.Node(w.Worker)] = g.Start
+		}
+	}
+	return boots
 }

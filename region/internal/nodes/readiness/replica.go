@@ -24,18 +24,22 @@ type Replica struct {
 	Store   store.Store
 	Index   interface{ CatchUp(context.Context) error }          // waits until the index shows all that Store has
 	Peers   func() []mesh.Peer                                   // returns the peers that membership knows
+	Workers func() []table.Worker                                // returns the rows of fleet_workers
 	Survey  func(context.Context, []record.Node) []runner.Report // see [peer.Client.Survey]
 	Expiry  *expiry.Tracker
 }
 
-// Known returns the nodes that count for readiness: those of All that have not expired.
+// Known returns the nodes that count for readiness: those of All that have neither expired nor said goodbye.
 func (r *Replica) Known(ctx context.Context) ([]record.Node, error) {
-	all, err := r.All(ctx)
+	all, err := r.allExcept(ctx, Goodbyes(r.Self, r.Workers()))
 	return slices.DeleteFunc(all, r.Expiry.Expired), err
 }
 
 // All returns the other nodes of the region, except the evicted ones.
-func (r *Replica) All(ctx context.Context) ([]record.Node, error) {
+func (r *Replica) All(ctx context.Context) ([]record.Node, error) { return r.allExcept(ctx, nil) }
+
+// allExcept is All without the nodes that have not started again since their goodbye.
+func (r *Replica) allExcept(ctx context.Context, goodbyes map[record.Node]uint64) ([]record.Node, error) {
 	var met []Peer
 	var names []record.Node
 	for _, p := range r.Peers() {
@@ -50,6 +54,9 @@ func (r *Replica) All(ctx context.Context) ([]record.Node, error) {
 	evicted, err := machinequery.EvictedBoots(ctx, r.Store, names...)
 	if err != nil {
 		return nil, err
+	}
+	for node, boot := range goodbyes {
+		evicted[node] = max(evicted[node], boot)
 	}
 	return Known(r.Self, starts, met, evicted), nil
 }
@@ -68,14 +75,15 @@ func (r *Replica) Gateways() (out []record.Node) {
 const meetSeedsTimeout = 5 * time.Second
 
 // IsLastNode reports whether this node is the only one left in its region. That is the
-// case if nodes were evicted or have expired, or the node is its own seed, and it has met no other since the start.
+// case if nodes were evicted, have expired or have said goodbye, or the node is its own seed, and it
+// has met no other since the start.
 // The rows alone do not suffice: a restored disk may know the evictions but not the
 // nodes that joined afterwards.
 func (r *Replica) IsLastNode(ctx context.Context) (bool, error) {
 	if time.Since(r.Started) < meetSeedsTimeout {
 		return false, nil
 	}
-	if r.OwnSeed || r.Expiry.IsLast() {
+	if r.OwnSeed || r.Expiry.IsLast() || len(Goodbyes(r.Self, r.Workers())) > 0 {
 		return r.Store.Received().At(r.Self) != record.Position{}, nil // it has begun to write
 	}
 	return machinequery.AnyEvicted(ctx, r.Store)
