@@ -74,7 +74,7 @@ func (w addressWatch) lacks(address string) bool {
 func (w addressWatch) logStart() {
 	switch i := slices.IndexFunc(w.hosts, w.lacks); {
 	case i >= 0 && w.hosts[i] == w.detected:
-		w.log.Warn("this host has lost its detected address, and waits for a new one of the same kind; "+addressRemedy, "address", w.detected)
+		w.log.Warn("this host has lost its detected address, and waits for it, or for a new one that the fleet reaches; "+addressRemedy, "address", w.detected)
 	case i >= 0:
 		w.log.Warn("this host does not have the address that it advertises, which is right only behind a NAT; "+addressRemedy, "address", w.hosts[i])
 	case w.detected != "" && !slices.Contains(w.hosts, w.detected):

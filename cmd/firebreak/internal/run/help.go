@@ -12,7 +12,8 @@ process waits. Its log, systemd and /readyz say which file it waits for.
 
 If the host loses the address that 'firebreak join' detected, the process detects
 a new one, at its start or within seconds. It never moves from a private address
-to a public one, and it returns to the file's address if that comes back.
+to a public one, and to another subnet only if it reaches the fleet from there.
+It returns to the file's address if that comes back.
 
 The worker daemon (--role worker) publishes what runs on this host to the local
 region node. It has no certificate, and waits while the node is down. Stopping

@@ -41,7 +41,7 @@ func TestAProcessMovesOnlyToAnAddressOfTheSameKind(t *testing.T) {
 		"10.0.0.1 172.16.0.1": true, "192.0.2.1 198.51.100.1": true, "192.0.2.1 10.0.0.1": true, "fd00::1 fd00::2": true,
 		"10.0.0.1 192.0.2.1": false, "100.64.0.1 192.0.2.1": false, "fd00::1 2001:db8::1": false,
 		"192.0.2.1 127.0.1.1": false, "192.0.2.1 169.254.0.1": false, "10.0.0.1 fd00::1": false,
-		"100.64.0.1 10.0.0.1": false, "100.64.0.1 100.64.0.2": true,
+		"100.64.0.1 100.64.0.2": true,
 	} {
 		old, ip, _ := strings.Cut(move, " ")
 		if got := mayReplace(netip.MustParseAddr(old), netip.MustParseAddr(ip)); got != want {

@@ -3,9 +3,11 @@ package installation
 import (
 	"cmp"
 	"context"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
@@ -34,35 +36,64 @@ func LoadWithoutSettings(role config.Role, path string) (f config.File, detected
 	if err != nil || detected == "" || HasIP(detected) {
 		return f, detected, err
 	}
-	if to, ok := redetect(detected, f); ok {
+	if to, ok := redetect(detected, path, f); ok {
 		f, err = config.Parse(role, path, readdress(text, f, to))
 	}
 	return f, detected, err
 }
 
 // redetect returns this host's end of the route to the processes that f names, or else to the lost
-// address. It resolves no name, so it does not wait.
-func redetect(lost string, f config.File) (Address, bool) {
+// address. While a tunnel is down, that route leads to a network which the other hosts cannot reach. So a
+// private address moves to another subnet only if one of those processes answers there.
+func redetect(lost, path string, f config.File) (Address, bool) {
 	old, _ := netip.ParseAddr(lost) // detectedIn has parsed it
-	for _, target := range slices.Concat(globalsOf(f), config.GossipOf(f).Seeds, []string{hostPort(lost, 9)}) {
+	named := slices.Concat(globalsOf(f), config.GossipOf(f).Seeds)
+	others := slices.DeleteFunc(slices.Clone(named), func(a string) bool { return hostOf(a) == lost })
+	for _, target := range append(named, hostPort(lost, 9)) {
 		if _, err := netip.ParseAddrPort(target); err != nil {
 			continue
 		}
 		if ip, ok := sourceFor(context.Background(), []string{target}); ok && mayReplace(old, ip) {
-			return Address{Host: ip.String(), Detected: true}, true
+			to := Address{Host: ip.String(), Detected: true}
+			if len(others) == 0 && globalIsDetected(path) { // init has taken the address of the default route
+				return to, true
+			}
+			return to, !isPrivate(old) || sameSubnet(old, ip) || anyAnswers(ip, others)
 		}
 	}
 	return Address{}, false
 }
 
 // mayReplace reports whether a process may move to an address by itself. While a private network is
-// still down, the default route leads to a public address, where no machine should be published. While
-// Tailscale is down, it leads to a network that the other hosts may not reach.
+// still down, the default route leads to a public address, where no machine should be published.
 func mayReplace(old, ip netip.Addr) bool {
-	if sharedSpace.Contains(old) {
-		return sharedSpace.Contains(ip)
-	}
 	return ip.IsGlobalUnicast() && ip.Is4() == old.Is4() && (isPrivate(ip) || !isPrivate(old))
+}
+
+// globalIsDetected reports whether the directory of path has a global node with a detected address.
+func globalIsDetected(path string) bool {
+	text, _ := configfile.ReadText(Layout{Config: filepath.Dir(path)}.ConfigFile(config.RoleGlobal))
+	return detectedIn(text) != ""
+}
+
+// sameSubnet reports whether two addresses share a /24, or with IPv6 a /64.
+func sameSubnet(a, b netip.Addr) bool {
+	if a.Is4() {
+		return netip.PrefixFrom(a, 24).Contains(b)
+	}
+	return netip.PrefixFrom(a, 64).Contains(b)
+}
+
+// anyAnswers reports whether one of the targets accepts a connection from an address of this host.
+func anyAnswers(from netip.Addr, targets []string) bool {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: from.AsSlice()}, Timeout: time.Second}
+	for _, target := range targets {
+		if conn, err := dialer.Dial("tcp", target); err == nil {
+			conn.Close()
+			return true
+		}
+	}
+	return false
 }
 
 // sharedSpace is the address space of RFC 6598, which Tailscale and some clouds use.

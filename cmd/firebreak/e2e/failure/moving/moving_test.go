@@ -33,7 +33,7 @@ func TestMachinesFollowAWorkerThatMovesWhileTheGlobalNodeIsDown(t *testing.T) {
 	worker.KillAll()
 	harness.Check(t, worker.network.Configure("address add 198.51.100.7/24 dev eth0", "route add default dev eth0"))
 	worker.boot("region", "worker")
-	worker.AwaitLog(t, "region", "waits for a new one")
+	worker.AwaitLog(t, "region", "waits for it")
 	worker.Observe(t, "", "machine", "list", "--socket", worker.Socket())
 	worker.move()
 	first.awaitRoute("web", worker)
@@ -162,4 +162,48 @@ func TestAGivenAddressStaysUntilTheUserGivesAnother(t *testing.T) {
 	first.Start(t, "global", "router", "region")
 	first.awaitCertificates("global", "router", "region")
 	first.Observe(t, "", "status")
+}
+
+func TestAHostWaitsForItsTunnelButFollowsItsFleetToAnotherSubnet(t *testing.T) {
+	w := newWorld(t)
+	first := w.add("first")
+	first.Init(t, "--region", "iad")
+	worker := w.add("worker")
+	worker.Join(t, first.Token(t, "--region", "iad"), "--files")
+	worker.deploy("web")
+	first.startEdge(first.Token(t, "--role", "edge", "--region", "iad"))
+	first.awaitRoute("web", worker)
+
+	// The host boots, and has only its cloud's private address, which the fleet cannot reach.
+	worker.unplug()
+	worker.KillAll()
+	harness.Check(t, worker.network.Configure("address add 10.9.0.5/24 dev eth0", "route add default dev eth0"))
+	worker.boot("region", "worker")
+	worker.AwaitLog(t, "region", "waits for it")
+	harness.Check(t, worker.network.Configure("address add "+worker.IP+"/24 dev eth0"))
+	worker.AwaitReady(t, "region")
+	if log := worker.Log("region"); strings.Contains(log, "10.9.0.5") {
+		t.Errorf("the node has used the cloud's address:\n%s", log)
+	}
+
+	// That address becomes the host's only one, and the fleet reaches it.
+	worker.unplug()
+	worker.IP = "10.9.0.5"
+	harness.Check(t, worker.network.Configure("address add 10.9.0.5/24 dev eth0", "route add default dev eth0"))
+	harness.Check(t, first.network.Configure("route add 10.9.0.0/24 dev eth0"))
+	first.awaitRoute("web", worker)
+}
+
+func TestAFleetOfOneHostMovesToAnotherSubnet(t *testing.T) {
+	first := newWorld(t).add("first")
+	first.Init(t, "--region", "iad", "--files")
+	first.deploy("web")
+	first.startEdge(first.Token(t, "--role", "edge", "--region", "iad"))
+	first.awaitRoute("web", first)
+
+	first.unplug()
+	first.IP = "192.168.1.5"
+	harness.Check(t, first.network.Configure("address add 192.168.1.5/24 dev eth0", "route add default dev eth0"))
+	first.boot("global", "router", "region", "worker", "edge")
+	first.awaitRoute("web", first)
 }
