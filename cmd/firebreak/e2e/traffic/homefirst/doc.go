@@ -27,5 +27,6 @@
 // The last fleet tests the probes of edges. Each of the five proxies has an edge as join --proxy sets it
 // up. The home's workers lose power, a short-lived host vanishes, a firewall closes a path, and
 // Firebreak's own processes stop. The short form has the tag alone, and judges no time. make test-probes
-// judges times, and stops the processes for 15 minutes.
+// judges times, and stops the processes for 15 minutes, during which the home's workers are cut off and an
+// app restarts. A smaller form of that fleet shuts down one host of a region of two.
 package homefirst

@@ -6,10 +6,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
+	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
 var outageLength = flag.Duration("outage", 15*time.Minute, "how long each outage of Firebreak lasts")
@@ -18,6 +20,10 @@ const (
 	maxFailover = 15 * time.Second // from a power cut to the last request that may be slow or fail
 	maxVanish   = 75 * time.Second
 	maxWarning  = 90 * time.Second
+
+	partitionLength = 2 * time.Minute
+	restartLength   = 10 * time.Second
+	maxRecovery     = 15 * time.Second // from the end of either to the last request that may fail
 )
 
 func TestProbesEndTheHarmOfAPowerCutIn15Seconds(t *testing.T) {
@@ -93,16 +99,67 @@ func TestProbesFailNoRequestInLongOutagesOfFirebreak(t *testing.T) {
 		t.Run(o.name, func(t *testing.T) {
 			t.Parallel()
 			p := newProbing(t)
-			p.endure(o, *outageLength/2)
+			p.addApp(p.permanent, "news")
+			p.awaitWholeHome()
+			began := time.Now()
+			p.endure(o, *outageLength/4)
 			if o.name != totalOutage {
 				p.blip(p.shortLived.host)
 				p.blip(p.edgeHosts()...)
 			}
-			p.endure(o, *outageLength/2)
+			if o.name == totalOutage || o.name == allButEdges {
+				p.partitionAndRestart(*outageLength / 4)
+			}
+			p.endure(o, max(*outageLength-time.Since(began), *outageLength/4))
 			if o.name == totalOutage {
 				p.startOnlyEdges()
 			}
 		})
+	}
+}
+
+// partitionAndRestart cuts the home's workers off, and later restarts the only machine of news at its port.
+// After each of them, it sends requests for some time.
+func (p *probing) partitionAndRestart(after time.Duration) {
+	p.interrupt("partition", partitionLength, after, func() {
+		for _, w := range p.home() {
+			p.disconnect(w.host)
+		}
+	}, func() {
+		for _, w := range p.home() {
+			p.reconnect(w.host)
+		}
+	})
+	p.interrupt("restart", restartLength, after, func() {
+		harness.Check(p.t, p.permanent.machines[slices.Index(p.permanent.apps, "news")].Close())
+	}, func() { p.serve(p.permanent, "news") })
+}
+
+// interrupt sends requests during a fault and after it, and fails the test unless the proxies recover.
+func (p *probing) interrupt(fault string, length, after time.Duration, begin, end func()) {
+	fronts := p.withoutCaddy()
+	tr := &traffic{}
+	tr.stop = judge.Start(tr.Record, steadyRoutes(fronts, "web", "cart", "news")...)
+	defer tr.stop()
+	begin()
+	p.pauseUntil(time.Now().Add(length))
+	end()
+	over := time.Now()
+	p.pauseUntil(over.Add(maxRecovery + after))
+	p.finish(tr, func(r judge.Result) bool { return succeeded(r) || r.Sent.Sub(over) < maxRecovery && !r.WrongApp() })
+	for _, f := range fronts {
+		later := tr.Results().Where(func(r judge.Result) bool { return r.Route.Proxy == f.route("web").Proxy && r.Sent.After(over) })
+		var last time.Duration
+		for _, r := range later.Where(judge.Result.Failed) {
+			last = max(last, r.Sent.Sub(over))
+		}
+		p.t.Logf("%s after the %s: %v; the last failure was sent after %.1f s", f.name, fault, later.Count(), last.Seconds())
+	}
+}
+
+func (p *probing) pauseUntil(end time.Time) {
+	for time.Now().Before(end) {
+		p.pause()
 	}
 }
 

@@ -22,13 +22,16 @@ type outage struct {
 	stop func(*probing)
 }
 
-const totalOutage = "all"
+const (
+	allButEdges = "all but the edges"
+	totalOutage = "all"
+)
 
 // Each outage includes those before it. So they can follow each other, or be played alone.
 var outages = []outage{
 	{"a short-lived host", stopShortLivedHost},
 	{"the home", stopHome},
-	{"all but the edges", stopAllButEdges},
+	{allButEdges, stopAllButEdges},
 	{totalOutage, stopAll},
 }
 
