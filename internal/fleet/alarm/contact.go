@@ -27,12 +27,17 @@ func (f *finder) addContact(p Process) {
 	switch {
 	case f.willExpire(p):
 		cause = HostVanished
+	case cause == NodeNotReached && p.Reach == Stalled:
+		cause = NodeStalls
 	case p.LockedOut && slices.Contains([]Cause{NodeStopped, NodeDown, NodeQuiet, NeverStarted}, cause):
 		cause = NodeLockedOut
 	}
 	args := Args{
 		"observer": f.observerName(), "address": p.Address, "error": strings.TrimSuffix(p.Error, "."),
 		"gossip": p.Report.Facts.GetGossip().GetAddress(),
+	}
+	if p.Reach == Stalled {
+		args["stalled"] = p.Address
 	}
 	switch {
 	case p.Role == RoleRegion:

@@ -103,6 +103,7 @@ const (
 	Answered Reach = "answered"
 	Closed   Reach = "closed"    // its host refuses connections to the port
 	NoAnswer Reach = "no-answer" // no connection or no answer in time, or another process answers there
+	Stalled  Reach = "stalled"   // the connection has opened, and the TLS handshake has timed out
 	Denied   Reach = "denied"    // one side refuses the other's certificate, or the request
 	Revoked  Reach = "revoked"   // it runs with a revoked certificate, and counts as gone
 )

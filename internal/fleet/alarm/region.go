@@ -131,6 +131,9 @@ func (f *finder) regionArgs(r Region, nodes []Process) Args {
 		"region": r.Name, "observer": f.observerName(), "nodes": JoinNames(names), "others": JoinNames(others),
 		"reason": strings.TrimSuffix(cmp.Or(r.Stale, r.Detail), "."),
 	}
+	if i := slices.IndexFunc(nodes, func(p Process) bool { return p.Reach == Stalled }); i >= 0 {
+		args["stalled"] = nodes[i].Address
+	}
 	if r.OnlyApps > 0 {
 		args["apps"] = strconv.Itoa(r.OnlyApps)
 	}

@@ -30,6 +30,7 @@ const (
 	NodesDown      Cause = "several-down"
 	GlobalDown     Cause = "global-down"
 	NodeNotReached Cause = "unreachable"
+	NodeStalls     Cause = "large-packets-lost"
 	NodeRefuses    Cause = "refused"
 	NodeIsolated   Cause = "isolated"
 	NodeCutOff     Cause = "cut-off"
@@ -63,6 +64,12 @@ const (
 	stillFollowsHome = "If it is running, it still gets the changes of its home {home} from that region's nodes."
 	homeIsSilentToo  = "No node of {silent_home} answers either, so the fault may be in the network to that region."
 )
+
+// LowerMTU is the remedy for a link that drops large packets.
+const LowerMTU = "lower the MTU on the hosts at both ends of the link, as with 'ip link set INTERFACE mtu 1280', and in their network settings"
+
+// stalledStep is for a process of which nobody knows whether it runs.
+var stalledStep = Step{Text: "Connections to {stalled} open, and then time out. Unless the process hangs, small packets pass and large ones do not: " + LowerMTU + "."}
 
 var leaveStep = Step{Text: "If the process is permanently gone", Command: firebreak("leave", "{member}", "--node", "{node?}"), Destroys: true}
 
@@ -98,7 +105,7 @@ var contactRows = []Row{
 	downRow(NodeStopped, "Process stopped", "The process was shut down and has not been started again.", "Start the process. If it does not start, check its log."),
 	downRow(NodeDown, "Process not running", "The process is not running: its host refuses connections to {address}.", "Start the process. If it does not start, check its log."),
 	downRow(NodeQuiet, "Process not answering", "The process does not answer {observer}: it has exited, is hung, or is cut off from the network.",
-		"Check its host and network, and start the process if it is down.",
+		"Check its host and network, and start the process if it is down.", stalledStep,
 		Step{Text: "If the router at {context} has a new address, correct your context. On its own host, the join command without a token does that."}),
 	downRow(NodeRevoked, "Revoked process still running", "The process at {address} has a revoked certificate, so it is rejected by every process that joined the fleet with a token.",
 		"Stop the process. To keep its host in the fleet, join the host again with a new token."),
@@ -149,6 +156,15 @@ var contactRows = []Row{
 		Cause: NodeNotReached, Kind: NodeUnreachable, Severity: Warning, Alert: "FirebreakNodeUnreachable", Title: "Running but unreachable",
 		Text:        []string{"The process is running, but {observer} cannot reach it at {address}.", "Last error: {error}."},
 		Steps:       []Step{{Text: "Open the process's TCP port in the firewall. If the host has a new address, run the join command there with --address, or correct each 'advertise' key of a configuration that you wrote."}},
+		FollowsHere: []Kind{Certificate, Flapping},
+	},
+	{
+		Cause: NodeStalls, Kind: NodeUnreachable, Severity: Warning, Alert: "FirebreakNodeUnreachable", Title: "Large packets are lost",
+		Text: []string{
+			"The process is running, and {observer} can connect to {address}, but the TLS handshake times out.",
+			"So small packets pass and large ones do not, and large requests and answers of apps hang on that link too.",
+		},
+		Steps:       []Step{{Text: "To let them pass, " + LowerMTU + "."}, {Text: "If that does not help, check the load on the process's host."}},
 		FollowsHere: []Kind{Certificate, Flapping},
 	},
 	{

@@ -14,6 +14,7 @@ const maxQueue = 250 * time.Millisecond
 type Fault struct {
 	Loss          float64 // share of the packets that are dropped in each direction, 0..1
 	BitsPerSecond int64   // limits what the site sends; zero means no limit
+	MaxPacket     int     // larger packets are dropped without an error; zero means no limit
 	Unreachable   []*Host // hosts at other sites; all packets to and from them are dropped
 }
 
@@ -27,13 +28,14 @@ func (s *Site) Sent() int64 { return s.sent.Load() }
 func (s *Site) Dropped() int64 { return s.dropped.Load() }
 
 // drops decides whether the site loses a packet to or from a remote address.
-func (s *Site) drops(remote net.IP) bool {
+func (s *Site) drops(remote net.IP, size int) bool {
 	if s.cut.Load() {
 		return true
 	}
 	f := s.fault.Load()
 	isRemote := func(h *Host) bool { return h.IP == remote.String() }
-	if rand.Float64() < f.Loss || slices.ContainsFunc(f.Unreachable, isRemote) {
+	isTooLarge := f.MaxPacket > 0 && size > f.MaxPacket
+	if isTooLarge || rand.Float64() < f.Loss || slices.ContainsFunc(f.Unreachable, isRemote) {
 		s.dropped.Add(1)
 		return true
 	}

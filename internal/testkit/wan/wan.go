@@ -163,7 +163,7 @@ func (n *Network) receive(from *Site, packets chan<- packet) {
 			continue
 		}
 		to := n.Sites[destination[1]]
-		if from.drops(destination) || to.drops(source) {
+		if from.drops(destination, size) || to.drops(source, size) {
 			continue
 		}
 		if sent, ok := from.send(size, time.Now()); ok {

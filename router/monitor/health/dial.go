@@ -23,6 +23,10 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
+// errStalled comes from a process that hangs, or from a link that drops large packets: those that open a
+// connection are small, and those of a handshake are not.
+var errStalled = errors.New("the connection opened, but the TLS handshake timed out")
+
 // Dialer asks processes at their addresses. Each request gets a new connection, because an old one
 // outlives an expired certificate and a new firewall rule. Safe for concurrent use.
 type Dialer struct {
@@ -46,6 +50,8 @@ func (d Dialer) Ask(ctx context.Context, t Target, r Request) Answer {
 	case a.Reach != alarm.NoAnswer || ctx.Err() == nil && status.Code(err) != codes.DeadlineExceeded:
 	case time.Since(begun) < d.Timeout/2:
 		return Answer{}
+	case errors.Is(err, errStalled):
+		a.Reach = alarm.Stalled
 	default:
 		a.Error = "the request timed out"
 	}
@@ -99,6 +105,9 @@ func (d Dialer) connect(ctx context.Context, t Target, a *Answer) (net.Conn, err
 	secure := tls.Client(conn, cfg)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
+		if ctx.Err() != nil {
+			return nil, errStalled
+		}
 		return nil, err
 	}
 	return secure, nil

@@ -158,7 +158,8 @@ func (h *testHost) authority() *identity.Authority {
 	return a
 }
 
-// A port is blocked by moving its listener elsewhere, and holding it with a socket that never answers.
+// A port is blocked by moving its listener elsewhere. A socket that never answers looks like a link that drops
+// large packets.
 func TestBlockedPortsAreNamed(t *testing.T) {
 	first, h := newFleet(t), newHost(t, "h2")
 	made := newToken(t, "--region", "iad")
@@ -173,9 +174,11 @@ func TestBlockedPortsAreNamed(t *testing.T) {
 	first.systemctl("stop", config.RoleRouter) // it forgets that it has reached the node
 	first.systemctl("start", config.RoleRouter)
 	first.join(token.Token{Role: config.RoleRouter})
-	blocked := "TCP port 7401 is blocked from the router at " + first.ip + ":7601"
-	wantError(t, h.joinUntil(made, blocked), blocked)
+	blocked := "small packets pass from the router at " + first.ip + ":7601"
+	wantError(t, h.joinUntil(made, blocked), blocked, "MTU")
 	hole.Close()
+	blocked = "TCP port 7401 is blocked from the router at " + first.ip + ":7601"
+	wantError(t, h.joinUntil(made, blocked), blocked)
 
 	move(h, ":7411", ":7401")
 	move(h, ":7400", ":7410")

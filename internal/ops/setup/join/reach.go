@@ -107,6 +107,10 @@ func (w WaitConfig) judgeReach(ctx context.Context, routers []string, fleets []*
 			missing = append(missing, fmt.Errorf(
 				"the router at %s has not reached this host at %s yet; if this persists, open TCP port %s for the routers",
 				routers[i], own, portOf(own)))
+		case alarm.Stalled:
+			missing = append(missing, fmt.Errorf("small packets pass from the router at %s to this host (%s), and large ones do not: %s",
+				routers[i], own, alarm.LowerMTU))
+			warnings = append(warnings, missing[len(missing)-1].Error())
 		default:
 			missing = append(missing, fmt.Errorf("TCP port %s is blocked from the router at %s to this host (%s): "+
 				"open it for the routers, or correct the address with --address", portOf(own), routers[i], own))

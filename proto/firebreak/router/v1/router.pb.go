@@ -4199,7 +4199,7 @@ type Process struct {
 	Joined        bool                   `protobuf:"varint,12,opt,name=joined,proto3" json:"joined,omitempty"`          // its certificate is from the fleet's issuer
 	Revoked       bool                   `protobuf:"varint,13,opt,name=revoked,proto3" json:"revoked,omitempty"`        // the router has found a revoked certificate at its address
 	Certificate   *v1.Certificate        `protobuf:"bytes,14,opt,name=certificate,proto3" json:"certificate,omitempty"` // on request: its expiry and fingerprints; absent if it tells none
-	Reach         string                 `protobuf:"bytes,15,opt,name=reach,proto3" json:"reach,omitempty"`             // of the last call to its own address: answered, closed, no-answer, denied or revoked; empty if there was none
+	Reach         string                 `protobuf:"bytes,15,opt,name=reach,proto3" json:"reach,omitempty"`             // of the last call to its own address: answered, closed, no-answer, stalled, denied or revoked; empty if there was none
 	Ready         bool                   `protobuf:"varint,16,opt,name=ready,proto3" json:"ready,omitempty"`            // false for edges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

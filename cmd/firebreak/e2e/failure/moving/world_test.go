@@ -21,12 +21,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/wan"
 )
 
-// world is one network. Its hosts resolve names with a common file.
+// world is a network of two sites. Its hosts resolve names with a common file.
 type world struct {
 	*harness.Fleet
-	t     *testing.T
-	site  *wan.Site
-	moves int
+	t      *testing.T
+	site   *wan.Site // of the next host
+	abroad *wan.Site
+	moves  int
 }
 
 func newWorld(t *testing.T) *world {
@@ -35,12 +36,12 @@ func newWorld(t *testing.T) *world {
 		need.Program(t, name)
 	}
 	t.Parallel()
-	lan, err := wan.Open(1, 0)
+	lan, err := wan.Open(2, 0)
 	if err != nil {
 		need.Missing(t, "network namespaces with a TUN device: %v", err)
 	}
 	t.Cleanup(lan.Close)
-	w := &world{Fleet: harness.New(t), t: t, site: lan.Sites[0]}
+	w := &world{Fleet: harness.New(t), t: t, site: lan.Sites[0], abroad: lan.Sites[1]}
 	w.setNames()
 	return w
 }
