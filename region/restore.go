@@ -38,7 +38,6 @@ func (n *Node) keepRestoreState(ctx context.Context) error {
 		}
 		select {
 		case <-restored:
-		case <-n.daemons.Connected():
 		case <-retry:
 		case <-ctx.Done():
 			return nil
@@ -46,18 +45,14 @@ func (n *Node) keepRestoreState(ctx context.Context) error {
 	}
 }
 
-// writeRestoreState acknowledges a restore unless seenAt is 0, and records the kind of the last daemon.
+// writeRestoreState acknowledges a restore unless seenAt is 0.
 func (n *Node) writeRestoreState(ctx context.Context, seenAt int64) error {
-	ownsAll, known := n.daemons.OwnsAll()
-	if seenAt == 0 && !known {
+	if seenAt == 0 {
 		return nil
 	}
 	_, err := n.ledger.SetWorker(ctx, func(w *table.Worker) {
 		state := w.RestoreState()
 		state.SeenAt = max(state.SeenAt, seenAt)
-		if known {
-			state.HasDaemon = ownsAll
-		}
 		w.SetRestoreState(state)
 	})
 	return err

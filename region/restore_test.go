@@ -1,7 +1,6 @@
 package region_test
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -62,11 +61,24 @@ func (n *node) reseedInPlace() {
 	n.cancel = nil
 }
 
+func (n *node) setHealth(id string, status regionv1.HealthStatus) {
+	n.t.Helper()
+	request := &regionv1.SetHealthRequest{Health: []*regionv1.Health{{Id: id, Status: status}}}
+	if _, err := n.daemon.SetHealth(minute(n.t), request); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
 func (n *node) confirmByHand() {
+	n.t.Helper()
+	n.confirmWith(&regionv1.ReconcileOptions{Confirm: true})
+}
+
+func (n *node) confirmWith(options *regionv1.ReconcileOptions) {
 	n.t.Helper()
 	stream, err := n.daemon.Reconcile(minute(n.t))
 	if err == nil {
-		err = stream.Send(&regionv1.ReconcileRequest{Part: &regionv1.ReconcileRequest_Options{Options: &regionv1.ReconcileOptions{Confirm: true}}})
+		err = stream.Send(&regionv1.ReconcileRequest{Part: &regionv1.ReconcileRequest_Options{Options: options}})
 	}
 	if err == nil {
 		_, err = stream.CloseAndRecv()
@@ -76,26 +88,11 @@ func (n *node) confirmByHand() {
 	}
 }
 
-// visitAsDaemon opens the stream of instructions until the node has recorded that its worker has a daemon.
-func (n *node) visitAsDaemon() {
-	n.t.Helper()
-	ctx, leave := context.WithCancel(minute(n.t))
-	defer leave()
-	if _, err := n.daemon.Instructions(ctx, &regionv1.InstructionsRequest{}, grpc.WaitForReady(true)); err != nil {
-		n.t.Fatal(err)
-	}
-	eventually(n.t, "the worker's row names a daemon", func() bool {
-		rows, _, _ := n.query(`SELECT worker FROM fleet_workers WHERE instr(capacity, '"daemon":true')`)
-		return len(rows) == 1
-	})
-}
-
-func TestAfterAReseedEveryNodeKnowsWhichMachinesWaitForTheirDaemon(t *testing.T) {
+func TestAfterAReseedEveryNodeKnowsWhichMachinesWaitToBeConfirmed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "w1", "w2", "w3")
 	w1, w2, w3 := c.nodes["w1"], c.nodes["w2"], c.nodes["w3"]
 	w1.publish(listedBySource("a", 1), listedBySource("b", 2), publishedByHand("hand", 3))
-	w2.visitAsDaemon()
 	w2.publish(publishedByHand("own", 4))
 	w3.publish(listedBySource("lost", 5))
 	w1.awaitKept(5, "")
@@ -106,13 +103,19 @@ func TestAfterAReseedEveryNodeKnowsWhichMachinesWaitForTheirDaemon(t *testing.T)
 
 	t.Log("a node knows it of workers that have not returned")
 	w1 = c.start("w1")
-	w1.awaitKept(5, "a b lost own")
+	w1.awaitKept(5, "a b hand lost own")
 	w2 = c.start("w2")
 
 	t.Log("a publication confirms one machine, a person all of a worker")
 	w1.publish(listedBySource("a", 1))
-	w2.awaitKept(5, "b lost own")
+	w2.awaitKept(5, "b hand lost own")
 	w2.confirmByHand()
+	w1.awaitKept(5, "b hand lost")
+
+	t.Log("so does a passing check, and no other result")
+	w1.setHealth("hand", regionv1.HealthStatus_HEALTH_STATUS_FAILING)
+	w1.awaitKept(5, "b hand lost")
+	w1.setHealth("hand", regionv1.HealthStatus_HEALTH_STATUS_PASSING)
 	w1.awaitKept(5, "b lost")
 	rows, _, err := w2.query(`SELECT id FROM fleet_current WHERE instr(metadata, '"restored":true')`)
 	if err != nil || len(rows) != 1 || rows[0][0] != "b" {
@@ -164,4 +167,42 @@ func TestARestoreMakesOnlyAbsentWorkersAndEmptyDisksWait(t *testing.T) {
 	w1.awaitKept(3, "away")
 	w2.publish(listedBySource("away", 2))
 	w1.awaitKept(3, "")
+}
+
+// The daemon of the built-in sources knows nothing of the machines that were published by hand.
+func TestAMachinePublishedByHandWaitsForAPersonAfterAReseed(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "w1")
+	w1 := c.nodes["w1"]
+	w1.publish(listedBySource("docker", 1), publishedByHand("runs", 2), publishedByHand("ended", 3))
+	w1.reseedInPlace()
+	w1 = c.start("w1")
+	w1.awaitKept(3, "docker ended runs")
+
+	stream, err := w1.daemon.Instructions(minute(t), &regionv1.InstructionsRequest{Exclusive: true})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w1.publish(listedBySource("docker", 1))
+	w1.confirmWith(&regionv1.ReconcileOptions{Confirm: true, Compared: true})
+	w1.awaitKept(3, "ended runs")
+	alarm := func() string {
+		for _, text := range w1.status().GetAlarms() {
+			if strings.Contains(text, "machine confirm") {
+				return text
+			}
+		}
+		return ""
+	}
+	if text := alarm(); !strings.Contains(text, "ended") || strings.Contains(text, "docker") {
+		t.Errorf("after the daemon's list, the alarm is %q", text)
+	}
+
+	w1.withdraw("ended")
+	w1.confirmByHand()
+	w1.awaitKept(2, "")
+	eventually(t, "the alarm ends", func() bool { return alarm() == "" })
 }

@@ -30,6 +30,27 @@ func (b Boot) Of(m table.Machine) string {
 	return trait.Of(m.Metadata).Boot
 }
 
+// Stamp returns a machine that was just published with this boot as its trait, if it ends with a boot.
+// The publication confirms it, even if it repeats the traits of an earlier boot. Only a source names
+// the boot in which it has seen its machine.
+func (b Boot) Stamp(m table.Machine) (_ table.Machine, err error) {
+	t := trait.Of(m.Metadata)
+	namesItsBoot := t.Source != "" && t.Boot != ""
+	isStamped := t.Boot == b.ID && !t.BootOver
+	if b.ID == "" || !t.EndsWithBoot() || namesItsBoot || isStamped {
+		return m, nil
+	}
+	t.Boot = b.ID
+	if t.BootOver && m.State != claim.Stopping {
+		t.BootOver = false
+		t.Result = ""
+	}
+	if m.Metadata, err = trait.Set(m.Metadata, t); err != nil {
+		return m, err
+	}
+	return m, checkSize(m)
+}
+
 // Apply returns a machine as stopping if its boot is over.
 func (b Boot) Apply(m table.Machine) table.Machine {
 	boot := b.Of(m)

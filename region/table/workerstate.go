@@ -15,7 +15,8 @@ type RestoreState struct {
 	// SeenAt is the time of the latest restore that the worker's node knows of, in Unix milliseconds. The
 	// node writes it once its rows that came from that restore have the trait Restored.
 	SeenAt int64 `json:"restore_seen"`
-	// HasDaemon says that a daemon owns the worker's machines without the trait Source.
+	// HasDaemon says that a daemon owns the worker's machines without the traits Source and Fixed. Nodes
+	// only read it, for stored rows that have no trait Boot to tell that.
 	HasDaemon bool `json:"daemon"`
 }
 

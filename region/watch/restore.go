@@ -29,20 +29,20 @@ type restore struct {
 func (r *restore) awaits(w fleet.Worker) bool { return r.at != 0 && !r.returned[w] }
 
 // RestoredWorkers returns the workers of some rows that have not returned since the region's last restore.
-func (x *index) RestoredWorkers(keys []machineindex.Key) map[fleet.Worker]table.RestoreState {
+func (x *index) RestoredWorkers(keys []machineindex.Key) map[fleet.Worker]bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.restore.at == 0 {
 		return nil
 	}
-	out := map[fleet.Worker]table.RestoreState{}
+	out := map[fleet.Worker]bool{}
 	for _, k := range keys {
 		owner := k.Worker
 		if origin, ok := x.replicas.Origin(k); ok {
 			owner = origin.Worker
 		}
-		if _, found := out[k.Worker]; !found && x.restore.awaits(owner) {
-			out[k.Worker] = x.workers[owner].RestoreState()
+		if x.restore.awaits(owner) {
+			out[k.Worker] = true
 		}
 	}
 	return out

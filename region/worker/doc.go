@@ -25,7 +25,8 @@
 // A machine is starting if it is new, was restarted or has another port, and its check has not
 // passed yet. It is started once its check has passed, or if it has no check. Later failures change
 // only its health. It is stopping if it was told to stop, and it ends when its source no longer
-// lists it. With Verify, a machine that is only renamed keeps its health.
+// lists it. With Verify, a machine that is only renamed keeps its health. After a reboot of the host,
+// the node makes each machine stopping until it is listed again, unless it is asleep or [Machine.Fixed].
 //
 // # Names and addresses
 //

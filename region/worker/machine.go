@@ -37,8 +37,11 @@ type Machine struct {
 	// towards a spill. Without it such a machine may be a standby, which fails by design.
 	Unready bool
 
-	// EndsWithBoot says that the machine runs on this host, and that another program may have its
-	// port after a reboot. The node takes its traffic when the host shuts down or has rebooted.
+	// Fixed says that the machine keeps its address when this host boots, as one on another host does.
+	// Any other machine loses its traffic when the host shuts down or has rebooted, until it is listed again.
+	Fixed bool
+
+	// EndsWithBoot has no effect: see Fixed.
 	EndsWithBoot bool
 
 	// Instance is a short text that changes when another machine replaces this one under the same id,
@@ -140,6 +143,6 @@ func (m *Machine) equal(o *Machine) bool {
 		slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services) &&
 		m.Image == o.Image && m.Metadata == o.Metadata && m.Resources == o.Resources &&
 		sameWeight && slices.Equal(m.Tags, o.Tags) && m.HomeOnly == o.HomeOnly && m.State == o.State && m.Boot == o.Boot &&
-		m.NoLastResort == o.NoLastResort && m.Unready == o.Unready && m.EndsWithBoot == o.EndsWithBoot && m.Instance == o.Instance &&
+		m.NoLastResort == o.NoLastResort && m.Unready == o.Unready && m.Fixed == o.Fixed && m.Instance == o.Instance &&
 		slices.Equal(m.Routes, o.Routes) && m.Check == o.Check && m.Health == o.Health && m.Result == o.Result
 }

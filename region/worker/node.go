@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -64,7 +63,6 @@ func (n node) listen(ctx context.Context, events chan<- event, cfg Config) error
 	pauses := backoff.New(backoff.Config{Max: nodeRetry}, rand.Uint64())
 	request := &regionv1.InstructionsRequest{
 		Client: fmt.Sprintf("%s, pid %d", filepath.Base(os.Args[0]), os.Getpid()), Exclusive: true, Heartbeat: cfg.verifies(),
-		OwnsAll: slices.ContainsFunc(cfg.Sources, func(s Source) bool { return s.Name == "" }),
 	}
 	for accepted, began := false, time.Now(); ; {
 		stream, err := n.Instructions(ctx, request)

@@ -177,11 +177,12 @@ func (at place) traits(s *sourceState, m *Machine) trait.Traits {
 		t.LastResort = new(false)
 	}
 	t.Unready = m.Unready
-	if m.EndsWithBoot {
-		t.Boot = at.boot
-	}
 	t.Verify = s.Verify
 	t.Shared = s.Shared
+	t.Fixed = m.Fixed
+	if t.EndsWithBoot() {
+		t.Boot = at.boot
+	}
 	if s.Verify && m.Health != Failing { // without the source, a check that passes would overrule it
 		t.Check = recheck.Encode(m.Check)
 	}

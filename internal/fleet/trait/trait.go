@@ -76,7 +76,7 @@ type Traits struct {
 	Terminating bool  `json:"terminating,omitempty"` // it is stopping, but still passes its check
 	Asleep      bool  `json:"asleep,omitempty"`      // with the state stopping: it does not run, and its daemon can wake it
 	Unconfirmed bool  `json:"unconfirmed,omitempty"` // its source has not confirmed it for a minute
-	Restored    bool  `json:"restored,omitempty"`    // its row is from a checkpoint or a lost disk, and its daemon has not listed it since
+	Restored    bool  `json:"restored,omitempty"`    // its row is from a checkpoint or a lost disk, and nobody has confirmed it since
 	BootOver    bool  `json:"boot_over,omitempty"`   // its node has stopped it, because its host has rebooted or is shutting down
 
 	Instance string `json:"instance,omitempty"` // tells it from a replacement with the same id, as a container's id does
@@ -84,10 +84,17 @@ type Traits struct {
 	Verify   bool   `json:"verify,omitempty"`   // while its source cannot confirm it, it ends once its ports close
 	Check    string `json:"check,omitempty"`    // its check, for a process that cannot ask its source
 	Shared   bool   `json:"shared,omitempty"`   // other workers publish it too, and readers get the copies of one worker
+
+	// Digests of rows hash this encoding. A release writes the keys that it does not know last, and sorted,
+	// so the keys that the previous release lacks must stand here in that order.
+	Fixed bool `json:"fixed,omitempty"` // its address stays its own when the worker's host boots
 }
 
 // IsLastResort reports whether the machine may get traffic while it fails or stops.
 func (t Traits) IsLastResort() bool { return t.LastResort == nil || *t.LastResort }
+
+// EndsWithBoot reports whether another program may have the machine's address after its worker has booted.
+func (t Traits) EndsWithBoot() bool { return !t.Fixed && !t.Shared }
 
 // HasLostItsBoot reports whether a stopping machine was stopped because its boot is over.
 func (t Traits) HasLostItsBoot() bool {
@@ -98,6 +105,7 @@ func (t Traits) HasLostItsBoot() bool {
 var keys = []string{
 	"weight", "tags", "routes", "source", "name", "result", "output",
 	"home_only", "last_resort", "unready", "drained", "terminating", "asleep", "unconfirmed", "restored", "boot_over", "instance", "boot", "verify", "check", "shared",
+	"fixed",
 }
 
 // Validate returns an error if the weight or a tag is out of its limits.

@@ -102,7 +102,7 @@ func TestPublishSendsTheLines(t *testing.T) {
 	}
 	m := r.published.GetMachines()
 	if len(m) != 2 || m[0].GetAddresses()[0] != "10.0.0.1" || m[0].GetState() != regionpb.MachineState_MACHINE_STATE_STARTED ||
-		m[0].GetMetadata() != `{"a":1}` || m[1].GetState() != regionpb.MachineState_MACHINE_STATE_STARTING || m[1].GetHealth() != regionpb.HealthStatus_HEALTH_STATUS_FAILING {
+		m[0].GetMetadata() != `{"a":1,"firebreak":{"fixed":true}}` || m[1].GetState() != regionpb.MachineState_MACHINE_STATE_STARTING || m[1].GetHealth() != regionpb.HealthStatus_HEALTH_STATUS_FAILING {
 		t.Errorf("published %v", m)
 	}
 }

@@ -110,6 +110,8 @@ tags, routes, home_only and last_resort: see 'firebreak machine list --help'.
 state defaults to "started"; the last five replace the values in metadata. If a
 line is invalid, the error names it and nothing is sent.
 
+The address counts as fixed: the machine stays when the worker's host reboots.
+
 Up to 1,000 machines and 1 MiB are one transaction: readers see all of them or
 none. A longer list, of at most 100,000 machines, is checked first and then
 written in several transactions; --timeout applies to each thousand machines. If
@@ -233,7 +235,7 @@ func confirmCommand(e *env) *cobra.Command {
 are running, and none is missing. After a restart, a node waits for its worker's
 full list of machines before it allows moves and takeovers. This command ends
 that wait. It also gives restored machines to the proxies that lack them. Use it
-on a worker without a daemon; a daemon sends its own list.
+for machines that were published by hand; a daemon sends its own list.
 
 The command prints the machines. If one of them is not running, remove it with
 'firebreak machine withdraw ID'.`,

@@ -146,7 +146,7 @@ func TestPublishedMachineCanRefuseToBeALastResort(t *testing.T) {
 	w.says("publish leader --app pg --last-resort=false", 0)
 	w.says("list", 0, "LAST RESORT", "never")
 	list := run(t, "", "machine", "list", "-o", "ndjson", "--socket", w.socket)
-	wantText(t, list, 0, `"metadata":{"firebreak":{"last_resort":false}},"last_resort":false`)
+	wantText(t, list, 0, `"metadata":{"firebreak":{"last_resort":false,"fixed":true}},"last_resort":false`)
 	file := filepath.Join(t.TempDir(), "machines")
 	for _, step := range []struct{ value, want string }{{"false", "0 changed"}, {"true", "1 changed, 1 unchanged"}} {
 		lines := strings.Replace(list.out, `,"last_resort":false`, `,"last_resort":`+step.value, 1)

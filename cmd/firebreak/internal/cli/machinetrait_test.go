@@ -32,6 +32,6 @@ func TestCommandsShowWeightsTagsSourcesAndChecks(t *testing.T) {
 
 	ask("", "machine publish c --app web --address 10.0.0.3 --home-only", "1 changed")
 	ask("", "machine list", "HOME ONLY")
-	list = ask("", "machine list -o ndjson", `{"firebreak":{"home_only":true}},"home_only":true`)
+	list = ask("", "machine list -o ndjson", `{"firebreak":{"home_only":true,"fixed":true}},"home_only":true`)
 	ask(strings.Replace(list, `,"home_only":true`, `,"home_only":false`, 1), "machine publish -f -", "1 changed, 4 unchanged")
 }

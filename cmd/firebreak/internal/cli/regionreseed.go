@@ -184,6 +184,7 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 
 // printUndone prints what an operator must do again after a reseed.
 func printUndone(p *printer, u *reseed.Undone) {
+	fmt.Fprintln(p.out, "Machines published by hand would reach no new proxy until you run 'firebreak machine confirm' on their workers.")
 	if u == nil {
 		fmt.Fprintln(p.out, "Drains and machines published by hand return to their earlier state too.")
 		return
@@ -195,7 +196,7 @@ func printUndone(p *printer, u *reseed.Undone) {
 		{"These drains would end, so traffic would return", u.Drains},
 		{"These would be drained again", u.Undrains},
 		{"These machines were published by hand, and would be lost or get their earlier settings", u.Published},
-		{"These machines were withdrawn by hand, and would get traffic again", u.Withdrawn},
+		{"These machines were withdrawn by hand, and would be listed again, so withdraw them first", u.Withdrawn},
 	} {
 		if len(group.names) > 0 {
 			fmt.Fprintf(p.out, "%s:\n", group.heading)

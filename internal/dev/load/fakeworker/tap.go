@@ -34,7 +34,7 @@ func (t tap) Publish(ctx context.Context, r *regionv1.PublishRequest, o ...grpc.
 	for _, m := range r.Machines {
 		if m.State == regionv1.MachineState_MACHINE_STATE_STOPPING {
 			d.cfg.Hosts.SetFailing(d.cfg.Place, fleet.MachineID(m.Id), true)
-		} else if w, ok := d.timed[m.Id]; ok && w.Metadata() == m.Metadata {
+		} else if w, ok := d.timed[m.Id]; ok && w.Number == propagation.Number(m.Metadata) {
 			delete(d.timed, m.Id)
 			timed = append(timed, w)
 			d.cfg.Tracker.Begin(w, now)

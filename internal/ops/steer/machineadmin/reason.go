@@ -10,7 +10,7 @@ import (
 )
 
 // WhyRestored is the reason why a machine with the trait Restored gets no traffic from new proxies.
-const WhyRestored = "it is restored, and its daemon has not listed it since; only proxies that had it keep it"
+const WhyRestored = "it is restored, and nobody has confirmed it since; only proxies that had it keep it"
 
 // WhyUnconfirmed is the reason why a machine with the trait Unconfirmed is tried after the others.
 const WhyUnconfirmed = "its source has not confirmed it for a minute"
@@ -115,7 +115,7 @@ func (m Machine) Marks() string {
 	return strings.Join(out, ", ")
 }
 
-// IsRestored reports whether the machine waits for its daemon after a restore, and nothing worse is known of it.
+// IsRestored reports whether the machine waits to be confirmed after a restore, and nothing worse is known of it.
 func (m Machine) IsRestored() bool {
 	return m.Derived != nil && m.Current && !m.StoppedWithHost() && trait.IsRestored(string(m.Metadata))
 }

@@ -24,6 +24,9 @@ func (m Machine) metadataWithTraits() (string, error) {
 		return "", err
 	}
 	t := before
+	if t.Source == "" && t.Boot == "" { // else it is a daemon's machine, as 'machine list' prints it
+		t.Fixed = true
+	}
 	t.Weight = cmp.Or(m.Weight, t.Weight)
 	if len(m.Tags) > 0 || m.Tags != nil && len(t.Tags) > 0 {
 		t.Tags = m.Tags
@@ -39,9 +42,6 @@ func (m Machine) metadataWithTraits() (string, error) {
 	}
 	if reflect.DeepEqual(t, before) {
 		return string(m.Metadata), nil
-	}
-	if len(t.Tags) == 0 && len(t.Routes) == 0 && !t.HomeOnly && t.LastResort == nil { // Set would ignore empty traits, and keep the old ones
-		t.Weight = cmp.Or(t.Weight, new(trait.DefaultWeight))
 	}
 	return trait.Set(string(m.Metadata), t)
 }

@@ -58,13 +58,16 @@ func TestABadLineIsNamedAndNoMachineIsReturned(t *testing.T) {
 func TestWeightAndTagsOfALineGoIntoItsMetadata(t *testing.T) {
 	const has = `{"team": "a", "firebreak": {"tags": ["x"], "weight": 5, "source": "s"}}`
 	for keys, want := range map[string]string{
-		`"tags":[]`:      ``,
-		`"weight":0`:     `{"firebreak":{"weight":0}}`,
-		`"tags":["a,b"]`: `{"firebreak":{"tags":["a,b"]}}`,
+		`"tags":[]`:      `{"firebreak":{"fixed":true}}`,
+		`"weight":0`:     `{"firebreak":{"weight":0,"fixed":true}}`,
+		`"tags":["a,b"]`: `{"firebreak":{"tags":["a,b"],"fixed":true}}`,
+
+		`"metadata":{"firebreak":{"boot":"1"}}`: `{"firebreak":{"boot":"1"}}`, // a daemon's machine
+
 		`"weight":5,"tags":["x"],"metadata":` + has: has, // as machine list prints it
 		`"weight":6,"metadata":` + has:              `{"firebreak":{"weight":6,"tags":["x"],"source":"s"},"team":"a"}`,
 
-		`"tags":[],"metadata":{"firebreak":{"tags":["x"]}}`: `{"firebreak":{"weight":1}}`,
+		`"tags":[],"metadata":{"firebreak":{"tags":["x"]}}`: `{"firebreak":{"fixed":true}}`,
 	} {
 		list, err := machineadmin.ReadFile("-", strings.NewReader(`{"id":"a","app":"web",`+keys+`}`))
 		if err != nil || list.Machines[0].GetMetadata() != want {

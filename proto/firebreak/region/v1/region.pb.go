@@ -2469,8 +2469,7 @@ type InstructionsRequest struct {
 	// With exclusive: the daemon calls ReportProblems every second, so that the node
 	// notices if it hangs.
 	Heartbeat bool `protobuf:"varint,3,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
-	// With exclusive: the daemon also owns the machines without the trait source, as any other daemon
-	// does. After a restore from a checkpoint, they wait for it.
+	// The node ignores this field.
 	OwnsAll       bool `protobuf:"varint,4,opt,name=owns_all,json=ownsAll,proto3" json:"owns_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2845,8 +2844,9 @@ func (*InstructionsResponse_Superseded) isInstructionsResponse_Instruction() {}
 
 type ListInstruction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identifies this boot of the node's host; empty if it is unknown. A machine that has it as its
-	// trait `boot` becomes stopping when the host shuts down or has rebooted.
+	// Identifies this boot of the node's host; empty if it is unknown. The node gives it as the trait
+	// `boot` to each published machine without the trait `fixed`. Such a machine becomes stopping when
+	// the host shuts down or has rebooted.
 	Boot          string `protobuf:"bytes,1,opt,name=boot,proto3" json:"boot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -27,7 +27,7 @@ const maxIDs = ledger.MaxList
 
 // Publish implements the service.
 func (s *Server) Publish(ctx context.Context, req *regionv1.PublishRequest) (*regionv1.PublishResponse, error) {
-	list := newMachineList(s.Worker, record.MaxRecords, record.MaxChangeset)
+	list := s.newMachineList(record.MaxRecords, record.MaxChangeset)
 	list.takeOver = req.GetTakeOver()
 	for _, m := range req.GetMachines() {
 		if err := list.add(m); err != nil {
@@ -63,7 +63,7 @@ func withPacing(ctx context.Context) context.Context {
 func (s *Server) PublishStream(stream regionv1.RegionService_PublishStreamServer) error {
 	ctx, end := s.Ledger.Announce(stream.Context())
 	defer end()
-	list := newMachineList(s.Worker, ledger.MaxList, ledger.MaxListBytes)
+	list := s.newMachineList(ledger.MaxList, ledger.MaxListBytes)
 	for {
 		req, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -122,7 +122,7 @@ func (s *Server) reportBulkRemoval(ctx context.Context, what string, loss ledger
 func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out ledger.Reconciled, byPerson bool, err error) {
 	ctx, end := s.Ledger.Announce(stream.Context())
 	defer end()
-	list := newMachineList(s.Worker, ledger.MaxList, ledger.MaxListBytes)
+	list := s.newMachineList(ledger.MaxList, ledger.MaxListBytes)
 	var shrink, keep, confirm bool
 	for first := true; ; first = false {
 		req, err := stream.Recv()
@@ -248,6 +248,7 @@ func (s *Server) SetWorker(ctx context.Context, req *regionv1.SetWorkerRequest) 
 // machineList collects the validated machines of a request and enforces limits.
 type machineList struct {
 	self                  fleet.Worker
+	boot                  machine.Boot
 	maxMachines, maxBytes int
 	takeOver              bool // the request takes machines over; see existingCopy
 
@@ -256,8 +257,9 @@ type machineList struct {
 	positions map[fleet.MachineID]int // in items, counted from 1
 }
 
-func newMachineList(self fleet.Worker, maxMachines, maxBytes int) *machineList {
-	return &machineList{self: self, maxMachines: maxMachines, maxBytes: maxBytes, positions: map[fleet.MachineID]int{}}
+func (s *Server) newMachineList(maxMachines, maxBytes int) *machineList {
+	boot := machine.Boot{ID: s.Ledger.Boot()}
+	return &machineList{self: s.Worker, boot: boot, maxMachines: maxMachines, maxBytes: maxBytes, positions: map[fleet.MachineID]int{}}
 }
 
 // add validates the next machine. An error names its position in the list.
@@ -276,6 +278,9 @@ func (l *machineList) add(m *regionv1.Machine) error {
 		check = existingCopy
 	}
 	in, err := check(l.self, m)
+	if err == nil && !in.Existing {
+		in.Machine, err = l.boot.Stamp(in.Machine)
+	}
 	if err != nil {
 		return invalid("machine %d: %w", at, err)
 	}

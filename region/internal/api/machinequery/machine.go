@@ -73,7 +73,7 @@ type snapshotReader struct {
 	snap     store.Snapshot
 	buffer   *Buffer
 	origins  map[machineindex.Key]origin
-	restored map[fleet.Worker]table.RestoreState
+	restored map[fleet.Worker]bool
 	verdicts map[machineindex.Key]claim.Verdict // only of machines with several rows
 	workers  map[fleet.Worker]*host
 }
@@ -139,10 +139,10 @@ func (v *snapshotReader) machineProto(k machineindex.Key, row store.Row, health 
 		v.buffer.row.Services = m.Services
 		v.buffer.row.Addresses = m.Addresses
 	}
-	worker, isRestored := v.restored[k.Worker]
+	isRestored := v.restored[k.Worker]
 	switch {
 	case isRestored:
-		m = machine.AsRestored(m, worker)
+		m = machine.AsRestored(m)
 	case m.Worker == v.Worker:
 		// The node writes the end of a boot too, but it may first wait seconds for its peers.
 		m = machine.Boot{ID: v.Boot}.Apply(m)

@@ -16,7 +16,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/machine"
-	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Index finds the rows of a machine and has the state that is in no row.
@@ -33,7 +32,7 @@ type Index interface {
 	// daemon.
 	Unconfirmed(k machineindex.Key) bool
 	// RestoredWorkers returns the workers of some rows that have not returned since the region's last restore.
-	RestoredWorkers(keys []machineindex.Key) map[fleet.Worker]table.RestoreState
+	RestoredWorkers(keys []machineindex.Key) map[fleet.Worker]bool
 	// DisplacedBy returns the machine that has the address and port of a row now, or "".
 	DisplacedBy(k machineindex.Key) fleet.MachineID
 	// Origin returns the key of the replica's copy that readers get as k, and the facts that apply to it.

@@ -31,7 +31,7 @@ func (index) NodeState(w fleet.Worker) evidence.Node {
 }
 func (index) Unconfirmed(k machineindex.Key) bool { return k.Worker == "w1" }
 
-func (index) RestoredWorkers([]machineindex.Key) map[fleet.Worker]table.RestoreState { return nil }
+func (index) RestoredWorkers([]machineindex.Key) map[fleet.Worker]bool { return nil }
 
 func (index) Drains(fleet.Worker) machineindex.Drains { return machineindex.Drains{} }
 
@@ -120,8 +120,8 @@ func TestAKeyOfAnEarlierTableFindsNoRow(t *testing.T) {
 // restoredIndex says that the rows of w1 are from a checkpoint.
 type restoredIndex struct{ index }
 
-func (restoredIndex) RestoredWorkers([]machineindex.Key) map[fleet.Worker]table.RestoreState {
-	return map[fleet.Worker]table.RestoreState{"w1": {}}
+func (restoredIndex) RestoredWorkers([]machineindex.Key) map[fleet.Worker]bool {
+	return map[fleet.Worker]bool{"w1": true}
 }
 
 func TestANodeReadsItsMachinesOfAnEarlierBootAsGone(t *testing.T) {

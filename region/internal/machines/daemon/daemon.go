@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -34,12 +33,10 @@ type Config struct {
 
 // Registry tracks the daemons of one worker. Safe for concurrent use.
 type Registry struct {
-	cfg       Config        // constant
-	connected chan struct{} // capacity 1; see Connected
+	cfg Config // constant
 
 	mu       sync.Mutex
 	streams  []*regionv1.InstructionsRequest // open ones; an exclusive one is alone
-	last     *regionv1.InstructionsRequest   // of the last daemon that has connected; nil if none has
 	problems []*regionv1.Problem             // of the exclusive daemon
 	notes    []*regionv1.SourceNote          // of the exclusive daemon
 	current  bool                            // its shared source is current, by its last report
@@ -52,7 +49,7 @@ func New(cfg Config) *Registry {
 	if cfg.OnChange == nil {
 		cfg.OnChange = func() {}
 	}
-	return &Registry{cfg: cfg, connected: make(chan struct{}, 1), seen: time.Now()}
+	return &Registry{cfg: cfg, seen: time.Now()}
 }
 
 // TakenError refuses a call because the worker has another daemon.
@@ -77,8 +74,6 @@ func (r *Registry) Connect(req *regionv1.InstructionsRequest) (disconnect func()
 		return nil, &TakenError{r.cfg.Self, r.streams[0].GetClient()}
 	}
 	r.streams = append(r.streams, req)
-	r.last = req
-	wakeup.Send(r.connected)
 	if req.GetExclusive() {
 		r.orphans, r.seen = 0, time.Now()
 	}
@@ -95,17 +90,6 @@ func (r *Registry) Connect(req *regionv1.InstructionsRequest) (disconnect func()
 			r.current = false
 		}
 	}, nil
-}
-
-// Connected returns a channel that receives after a daemon has connected. It is for one reader.
-func (r *Registry) Connected() <-chan struct{} { return r.connected }
-
-// OwnsAll reports whether the last daemon owns the machines without a source too. That is known once a
-// daemon has connected.
-func (r *Registry) OwnsAll() (ownsAll, known bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return !r.last.GetExclusive() || r.last.GetOwnsAll(), r.last != nil
 }
 
 // hasExclusive is called with r.mu held.

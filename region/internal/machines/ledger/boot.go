@@ -12,8 +12,7 @@ import (
 )
 
 // A machine whose boot is over is written as stopping, until its daemon publishes it again or
-// withdraws it. It is not withdrawn at once, because routers and edges believe that a row is gone
-// only if a ready node says so, and after a power cut no node may be ready.
+// withdraws it.
 
 // shutdownFor is how long this boot counts as over after EndThisBoot. A host that still runs then
 // has not shut down.
@@ -106,8 +105,9 @@ func (l *Ledger) withBoot(m table.Machine) table.Machine {
 	return machine.Boot{ID: l.cfg.Boot, ShutsDown: shutsDown}.Apply(m)
 }
 
-// mustStay reports whether the row of a machine may not end yet: it is of an earlier boot, and this
-// node is not ready. The daemon repeats the withdrawal at its next comparison.
+// mustStay reports whether the row of an ended machine may not be deleted yet: it is of an earlier boot,
+// and this node is not ready. Routers and edges believe that a row is gone only if a ready node says so,
+// and after a power cut no node may be ready for long.
 func (l *Ledger) mustStay(m table.Machine) bool {
 	boot := l.bootOf(m)
 	return boot != "" && boot != l.cfg.Boot && !l.cfg.Ready()

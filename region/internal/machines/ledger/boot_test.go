@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
+	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // boot restarts the node in a boot of its host.
@@ -94,24 +96,61 @@ func TestShutdownHoldsAgainstTheDaemonForFiveMinutes(t *testing.T) {
 	})
 }
 
-func TestMachineOfAnEarlierBootIsWithdrawnOnlyByAReadyNode(t *testing.T) {
+// A daemon need not repeat a withdrawal. Readers learn of the end from its row, so that must stay.
+func TestEndOfAMachineOfAnEarlierBootIsDeletedOnlyByAReadyNode(t *testing.T) {
 	w := newWorld(t)
 	w.boot("1")
-	w.publish(withTraits("old", `"boot":"1"`), in("by-hand", claim.Started))
+	w.publish(withTraits("old", `"boot":"1"`))
 	ready := false
 	w.restart(func(c *ledger.Config) {
 		c.Boot = "2"
 		c.Ready = func() bool { return ready }
+		c.Now = func() time.Time { return w.now }
 	})
-	w.publish(withTraits("new", `"boot":"2"`))
-	if unknown := w.withdraw(claim.Withdrawn, "old", "new", "by-hand"); len(unknown) > 0 {
-		t.Errorf("unknown: %v", unknown)
+	remover, err := ledger.NewRemover(w.Ledger, "")
+	if err != nil {
+		t.Fatal(err)
 	}
-	w.wantRow("old", claim.Stopping, "its host has rebooted")
-	w.wantRow("new", claim.Ended, "")
-	w.wantRow("by-hand", claim.Ended, "")
+	sweep := func() {
+		for range 2 {
+			w.now = w.now.Add(time.Hour)
+			if _, _, err := remover.RemoveEnded(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	w.publish(withTraits("new", `"boot":"2"`))
+	w.withdraw(claim.Withdrawn, "old", "new")
+	sweep()
+	w.wantRow("old", claim.Ended, "")
+	if m, found := w.row("new"); found {
+		t.Errorf("a machine of this boot has stayed: %+v", m)
+	}
 
 	ready = true
-	w.withdraw(claim.Withdrawn, "old")
-	w.wantRow("old", claim.Ended, "")
+	sweep()
+	if m, found := w.row("old"); found {
+		t.Errorf("a ready node has kept %+v", m)
+	}
+}
+
+// A stored row of a daemon may lack its boot. The row of its worker then says that it has a daemon.
+func TestStoredMachinesOfADaemonEndWithTheNextBoot(t *testing.T) {
+	for hasDaemon, want := range map[bool]claim.State{true: claim.Stopping, false: claim.Started} {
+		w := newWorld(t)
+		w.publish(in("old", claim.Started), withTraits("fixed", `"fixed":true`), withTraits("elsewhere", `"source":"consul"`))
+		w.restart(func(c *ledger.Config) {
+			c.Boot = "1"
+			c.Restored = func(context.Context) (table.RestoreState, bool, error) {
+				return table.RestoreState{HasDaemon: hasDaemon}, false, nil
+			}
+		})
+		w.publish()
+		w.wantRow("old", claim.Started, "")
+		w.boot("2")
+		w.publish()
+		w.wantRow("old", want, "")
+		w.wantRow("fixed", claim.Started, "")
+		w.wantRow("elsewhere", claim.Started, "")
+	}
 }

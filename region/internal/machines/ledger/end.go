@@ -124,9 +124,6 @@ func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason
 	if !f.claimed() && (why != claim.Destroyed || f.own.Why == claim.Destroyed) {
 		return true, nil
 	}
-	if why == claim.Withdrawn && l.mustStay(f.own) {
-		return true, nil
-	}
 	if why == claim.Withdrawn && f.ownHidden() {
 		why = claim.Moved
 		f.own.MovedTo = "" // otherwise the row would be a forward
@@ -325,7 +322,8 @@ func (l *Ledger) Confirm(ctx context.Context) (out Reconciled, err error) {
 		return out, err
 	}
 	out.Written.Unchanged = uint64(len(had))
-	accepted()
+	maps.DeleteFunc(had, func(_ fleet.MachineID, m table.Machine) bool { return !waitsForPerson(m) })
+	accepted(slices.Collect(maps.Keys(had))...)
 	return out, nil
 }
 

@@ -2,8 +2,8 @@
 // as the worker's daemon requests, and deletes the rows of ended machines once every
 // node has received the end.
 //
-// Only the worker's own daemon publishes its machines, and those of a source end with the
-// host's boot. Epochs are computed from the existing rows. A full list that would end most machines is refused unless the caller
+// Only the worker's own daemon publishes its machines, and they end with the host's boot
+// unless they are fixed. Epochs are computed from the existing rows. A full list that would end most machines is refused unless the caller
 // allows it. Take-overs, moves and destroys follow the rules of package claim. Only an
 // operator drains a machine, and no publication of the same instance undoes that.
 //
@@ -71,8 +71,9 @@ type Config struct {
 	Ready       func() bool                 // whether readers believe this node that a row is gone; nil means true
 	OnConfirmed func(ids []fleet.MachineID) // called after the daemon published or withdrew machines; may be nil
 	// BeginFullList is called before a full list is compared with the existing rows.
-	// The ledger calls `accepted` once the list is published. May be nil.
-	BeginFullList func(context.Context) (accepted func(), err error)
+	// The ledger calls `accepted` once the list is published, with the machines
+	// that it has not confirmed. May be nil.
+	BeginFullList func(context.Context) (accepted func(waiting ...fleet.MachineID), err error)
 	// CopyState returns the state of this worker's copy of a machine that is not in its
 	// row. Nil means that the daemon has sent its list and that no copy is being
 	// stopped.
@@ -117,7 +118,9 @@ func New(cfg Config) (*Ledger, error) {
 		cfg.OnConfirmed = func([]fleet.MachineID) {}
 	}
 	if cfg.BeginFullList == nil {
-		cfg.BeginFullList = func(context.Context) (func(), error) { return func() {}, nil }
+		cfg.BeginFullList = func(context.Context) (func(...fleet.MachineID), error) {
+			return func(...fleet.MachineID) {}, nil
+		}
 	}
 	if cfg.CopyState == nil {
 		cfg.CopyState = func(fleet.MachineID) claim.LocalCopy { return claim.LocalCopy{Listed: true} }

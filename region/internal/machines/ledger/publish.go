@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -273,6 +274,7 @@ func (l *Ledger) setHealth(ctx context.Context, c *call, list []table.HealthRow)
 	if slices.ContainsFunc(list, func(h table.HealthRow) bool { return h.Status == claim.Failing }) {
 		mode = throttle.Urgent
 	}
+	var confirmed []fleet.MachineID
 	commit, err := l.updateThen(ctx, mode, func(tx store.Tx) error {
 		for _, h := range list {
 			f, err := l.readMachine(tx, h.ID)
@@ -282,6 +284,10 @@ func (l *Ledger) setHealth(ctx context.Context, c *call, list []table.HealthRow)
 				err = &UnknownError{ID: h.ID, Worker: l.cfg.Worker}
 			case h.Status == 0:
 				err = tx.Delete(table.Health, record.Of(string(l.cfg.Worker)), record.Of(string(h.ID)))
+			case h.Status == claim.Passing && trait.IsRestored(f.own.Metadata):
+				f.own.Metadata = machine.WithoutRestored(f.own.Metadata)
+				err = l.putMachine(tx, f.own, h.Status)
+				confirmed = append(confirmed, h.ID)
 			default:
 				err = l.putHealth(tx, h)
 			}
@@ -299,5 +305,6 @@ func (l *Ledger) setHealth(ctx context.Context, c *call, list []table.HealthRow)
 		return out, err
 	}
 	out.add(commit, len(list))
+	l.cfg.OnConfirmed(confirmed)
 	return out, nil
 }

@@ -155,7 +155,7 @@ func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out
 			r.ends[m.ID] = endedRow{why: m.Why, epoch: m.Epoch, drained: holdsDrain(m), at: r.cfg.Now()}
 			r.unsaved = r.unsaved || m.Why == claim.Destroyed
 		}
-		if !hidden[m.ID] && len(out) < removalsPerRound && r.oldEnough(m) {
+		if !hidden[m.ID] && len(out) < removalsPerRound && r.oldEnough(m) && !r.ledger.mustStay(m) {
 			out = append(out, m.ID)
 		}
 		return nil

@@ -13,6 +13,7 @@ import (
 
 // If this worker's rows are from a checkpoint, the node's first write gives them the trait Restored. A
 // publication replaces the metadata, and so removes the trait from exactly the machines that still run.
+// A report that the machine's check passes removes it too.
 
 // MarkRestored returns once the rows that came from a checkpoint have their trait. Every write of the ledger
 // waits for that too.
@@ -33,14 +34,33 @@ func (l *Ledger) markRestored(ctx context.Context) error {
 		return nil
 	}
 	worker, restored, err := l.cfg.Restored(ctx)
+	if err == nil && worker.HasDaemon {
+		err = l.rewriteClaims(ctx, l.withFirstBoot)
+	}
 	if err == nil && restored {
-		err = l.rewriteClaims(ctx, func(m table.Machine) table.Machine { return l.withReseedBoot(machine.AsRestored(m, worker)) })
+		err = l.rewriteClaims(ctx, func(m table.Machine) table.Machine { return l.withReseedBoot(machine.AsRestored(m)) })
 	}
 	if err != nil {
 		return fmt.Errorf("mark the restored machines: %w", err)
 	}
 	l.restoredMarked.Store(true)
 	return nil
+}
+
+// withFirstBoot gives this boot to a daemon's machine that was stored without one. The daemon may never
+// publish it again.
+func (l *Ledger) withFirstBoot(m table.Machine) table.Machine {
+	if t := trait.Of(m.Metadata); t.Boot == "" && t.Source == "" {
+		if stamped, err := (machine.Boot{ID: l.cfg.Boot}).Stamp(m); err == nil {
+			return stamped
+		}
+	}
+	return m
+}
+
+// waitsForPerson reports whether a machine is restored, and no source will list it again.
+func waitsForPerson(m table.Machine) bool {
+	return trait.IsRestored(m.Metadata) && trait.Of(m.Metadata).Source == ""
 }
 
 // withReseedBoot moves a restored machine to this boot, if the reseed began in it. The checkpoint may be from

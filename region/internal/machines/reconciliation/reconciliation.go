@@ -261,12 +261,12 @@ func (t *Tracker) markRows(ctx context.Context) {
 }
 
 // Confirm is called after the daemon published or withdrew machines.
-func (t *Tracker) Confirm(ids []fleet.MachineID) { t.removeConfirmed(ids, 0) }
+func (t *Tracker) Confirm(ids []fleet.MachineID) { t.update(ids, nil, 0) }
 
 // BeginFullList is called before the daemon's full list is compared with the rows. The
 // caller calls `accepted` after the list was published. Rows that changed in between
-// without the daemon stay unconfirmed.
-func (t *Tracker) BeginFullList(ctx context.Context) (accepted func(), err error) {
+// without the daemon stay unconfirmed, and so do the machines that the caller names.
+func (t *Tracker) BeginFullList(ctx context.Context) (accepted func(waiting ...fleet.MachineID), err error) {
 	boot, err := t.readEvictedBoot(ctx)
 	if err != nil {
 		return nil, err
@@ -274,7 +274,7 @@ func (t *Tracker) BeginFullList(ctx context.Context) (accepted func(), err error
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ids, changes := slices.Collect(maps.Keys(t.ids)), t.changeCount
-	return func() {
+	return func(waiting ...fleet.MachineID) {
 		t.mu.Lock()
 		late := t.evictedBoot > boot
 		t.daemonListed = t.changeCount == changes
@@ -287,17 +287,21 @@ func (t *Tracker) BeginFullList(ctx context.Context) (accepted func(), err error
 		if late {
 			ids = nil
 		}
-		t.removeConfirmed(ids, boot)
+		t.update(ids, waiting, boot)
 	}, nil
 }
 
-func (t *Tracker) removeConfirmed(ids []fleet.MachineID, boot uint64) {
+// update unmarks the confirmed machines, and then marks those that wait.
+func (t *Tracker) update(confirmed, waiting []fleet.MachineID, boot uint64) {
 	t.mu.Lock()
-	changed := boot > t.listedBoot
+	changed := boot > t.listedBoot || len(waiting) > 0
 	t.listedBoot = max(t.listedBoot, boot)
-	for _, id := range ids {
+	for _, id := range confirmed {
 		changed = changed || t.ids[id]
 		delete(t.ids, id)
+	}
+	for _, id := range waiting {
+		t.ids[id] = true
 	}
 	t.mu.Unlock()
 	if changed {

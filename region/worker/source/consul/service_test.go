@@ -42,7 +42,7 @@ func TestAServiceWithoutAnAddressGetsTheAgents(t *testing.T) {
 	for _, c := range []struct {
 		open                func(Config) (worker.Source, error)
 		advertised, address string
-		want                string // the addresses, and EndsWithBoot
+		want                string // the addresses, and whether it ends with a boot
 	}{
 		{New, "203.0.113.11", "", "[203.0.113.11] true"},
 		{New, "2001:db8::11", "", "[2001:db8::11] true"},
@@ -54,7 +54,7 @@ func TestAServiceWithoutAnAddressGetsTheAgents(t *testing.T) {
 		{NewAtHostAddress, "203.0.113.11", "203.0.113.12", "[203.0.113.12] false"},
 	} {
 		m := describe(t, c.open, c.advertised, fmt.Sprintf(`"Address": %q`, c.address))
-		if got := fmt.Sprint(m.Addresses, m.EndsWithBoot); got != c.want {
+		if got := fmt.Sprint(m.Addresses, !m.Fixed); got != c.want {
 			t.Errorf("%q at the agent %s: got %s, want %s", c.address, c.advertised, got, c.want)
 		}
 	}

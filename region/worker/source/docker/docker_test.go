@@ -127,7 +127,7 @@ func TestAContainerOwnsItsPortOnlyWhileItRuns(t *testing.T) {
 		f.start("broken")
 		f.start("good")
 		f.answers["id-broken"] = 500
-		ends := func(m worker.Machine) string { return fmt.Sprint(m.ID, " ", m.EndsWithBoot) }
+		ends := func(m worker.Machine) string { return fmt.Sprint(m.ID, " ", !m.Fixed) }
 		expect(t, watched(t, f), ends, "broken true", "good true")
 	})
 }

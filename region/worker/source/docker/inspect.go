@@ -44,7 +44,6 @@ func (e *entry) report(m worker.Machine, now time.Time) worker.Machine {
 		err := fmt.Errorf("%w: if \"docker inspect %s\" fails too, restart or remove the container", e.err, e.name)
 		m = worker.Machine{ID: e.name, Err: err, Keep: true}
 	}
-	m.EndsWithBoot = true
 	return m
 }
 

@@ -109,7 +109,7 @@ func (d *directory) read(name string, host *own.Host) (_ worker.Machine, held bo
 		return worker.Machine{ID: cmp.Or(last.ID, m.ID, stem(name)), Err: err, Keep: true}, false
 	}
 	m.Keep = true // also if the daemon finds a mistake
-	m.EndsWithBoot = host.Runs(m.Addresses)
+	m.Fixed = !host.Runs(m.Addresses)
 	return m, false
 }
 

@@ -193,7 +193,7 @@ func TestOnlyMachinesOnThisHostEndWithTheBoot(t *testing.T) {
 	}
 	machines, err := source.List(t.Context())
 	f.must(err)
-	if len(machines) != 3 || !machines[0].EndsWithBoot || !machines[1].EndsWithBoot || machines[2].EndsWithBoot {
+	if len(machines) != 3 || machines[0].Fixed || machines[1].Fixed || !machines[2].Fixed {
 		t.Errorf("machines %+v", machines)
 	}
 }

@@ -34,7 +34,7 @@ func TestConsulServicesAreFollowedWithoutServers(t *testing.T) {
 		ID: "web-1", App: "web", Addresses: []string{"127.0.0.1"},
 		Services: []worker.Service{{Name: "api", Port: 8080}},
 		Metadata: `{"team":"shop"}`, Weight: new(10), Tags: []string{"blue", "v2"},
-		Health: worker.Passing, Result: "all checks pass", EndsWithBoot: true,
+		Health: worker.Passing, Result: "all checks pass",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

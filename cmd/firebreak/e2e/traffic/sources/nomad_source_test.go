@@ -40,7 +40,7 @@ func TestNomadAllocationsAreFollowed(t *testing.T) {
 		ID: got.ID, App: "web-0.shop", Addresses: []string{w.ip},
 		Services: []worker.Service{{Name: "http", Port: job.port}},
 		Metadata: `{"team":"shop"}`, Weight: new(5), Tags: []string{"blue"},
-		Health: worker.Passing, Result: "all checks pass", EndsWithBoot: true,
+		Health: worker.Passing, Result: "all checks pass",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

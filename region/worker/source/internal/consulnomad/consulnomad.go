@@ -84,7 +84,7 @@ func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.M
 		if m.Err = err; err == nil {
 			m.Addresses, m.Err = c.hosts.addresses(r.Address)
 			m.Keep = m.Err != nil
-			m.EndsWithBoot = r.Local || m.Err == nil && host.Runs(m.Addresses)
+			m.Fixed = !r.Local && !host.Runs(m.Addresses)
 		}
 		machines = append(machines, m)
 	}

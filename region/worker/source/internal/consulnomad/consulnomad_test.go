@@ -36,9 +36,9 @@ func TestMachinesAreSortedAndHaveTheirSettings(t *testing.T) {
 	want := []worker.Machine{
 		{
 			ID: "a", App: "shop", Addresses: []string{"2001:db8::1"}, Tags: []string{"a", "z"}, Metadata: `{"v":"2"}`,
-			Services: []worker.Service{{Name: "dns", Port: 53, Protocol: "udp"}}, Weight: new(0), HomeOnly: true,
+			Services: []worker.Service{{Name: "dns", Port: 53, Protocol: "udp"}}, Weight: new(0), HomeOnly: true, Fixed: true,
 		},
-		{ID: "b", App: "db", EndsWithBoot: true},
+		{ID: "b", App: "db"},
 		{ID: "c", Err: worker.ErrDisabled},
 	}
 	if diff := cmp.Diff(want, got, cmpopts.EquateErrors()); diff != "" {

@@ -1,5 +1,5 @@
 // Package own tells whether a machine runs on this host, judging by its addresses. A source uses
-// it to set worker.Machine.EndsWithBoot.
+// it to set worker.Machine.Fixed.
 package own
 
 import (
