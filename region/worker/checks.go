@@ -31,14 +31,16 @@ func (p probe) place() string {
 type checks struct {
 	probes  tasks[probe]
 	watches tasks[*doubt]
+	lives   tasks[life]
 }
 
-func newChecks() checks { return checks{probes: tasks[probe]{}, watches: tasks[*doubt]{}} }
+func newChecks() checks { return checks{tasks[probe]{}, tasks[*doubt]{}, tasks[life]{}} }
 
 // follow starts and stops goroutines, so that each entry has those that it wants.
 func (c checks) follow(ctx context.Context, l *loop) {
 	c.probes.follow(ctx, l, func(e *entry) probe { return e.probe }, l.runProbe)
 	c.watches.follow(ctx, l, (*entry).watchedDoubt, l.watchPorts)
+	c.lives.follow(ctx, l, (*entry).watchedLife, l.watchLife)
 }
 
 // tasks has at most one goroutine for each entry. The key says what it does; zero means nothing.

@@ -28,6 +28,10 @@
 // lists it. With Verify, a machine that is only renamed keeps its health. After a reboot of the host,
 // the node makes each machine stopping until it is listed again, unless it is asleep or [Machine.Fixed].
 //
+// A failing machine is a last resort only if its ports have stayed open, because another program may have
+// taken one. So the daemon watches the TCP ports of each started machine that has a Check, or, with
+// [Source.Verify], a Health. If one has closed, the machine gets no traffic until it passes or is replaced.
+//
 // # Names and addresses
 //
 // A machine's id is NAME.WORKER.REGION, so all hosts may use the same names. If two sources of one

@@ -88,58 +88,6 @@ func (h *host) arrivals() map[evidence.Socket]uint64 {
 	return out
 }
 
-// findRivals keeps a failing machine from being the last resort where another app is healthy: that
-// app would answer its requests. An agent keeps listing a machine that died without deregistering.
-func (h *host) findRivals() {
-	var healthy map[evidence.Socket][]*entry
-	for _, e := range h.unsettled {
-		rival := ""
-		if e.isLastResort() {
-			if healthy == nil {
-				healthy = h.healthyBySocket()
-			}
-			for _, s := range evidence.SocketsOf(e.want) {
-				for _, other := range healthy[s] {
-					if other.want.App != e.want.App {
-						rival = max(rival, other.id)
-					}
-				}
-			}
-		}
-		if rival != e.rival {
-			e.rival = rival
-			e.rebuild()
-		}
-	}
-}
-
-// isLastResort reports whether a failing machine may get traffic at a port that others can take.
-func (e *entry) isLastResort() bool {
-	return e.source.Verify && !(e.source.Shared && e.given.NoLastResort) && e.want.State == started && e.want.Health == failing
-}
-
-// healthyBySocket returns the healthy machines that have an address of a last resort.
-func (h *host) healthyBySocket() map[evidence.Socket][]*entry {
-	contested := map[string]bool{}
-	for _, e := range h.unsettled {
-		if e.isLastResort() {
-			for _, address := range e.want.Addresses {
-				contested[address] = true
-			}
-		}
-	}
-	isContested := func(address string) bool { return contested[address] }
-	out := map[evidence.Socket][]*entry{}
-	for _, e := range h.entries {
-		if e.want.State == started && e.want.Health != failing && slices.ContainsFunc(e.want.Addresses, isContested) {
-			for _, s := range evidence.SocketsOf(e.want) {
-				out[s] = append(out[s], e)
-			}
-		}
-	}
-	return out
-}
-
 // disprove ends a machine until its source lists it again. The source's last list is out of date.
 func (h *host) disprove(e *entry, now time.Time) {
 	h.drop(e, now)

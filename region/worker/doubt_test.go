@@ -246,9 +246,10 @@ func TestFailingMachineIsNoLastResortWhereAnotherAppIsHealthy(t *testing.T) {
 			want  bool
 		}{
 			{udp("other", "shop", 2), true},
-			{udp("other", "shop", 1), false},
 			{withHealth(udp("other", "shop", 1), worker.Failing), true},
 			{udp("other", "blog", 1), true},
+			{udp("other", "shop", 1), false},
+			{withHealth(udp("other", "shop", 1), worker.Failing), false}, // it still has the port
 		} {
 			agent.set(dead, step.other)
 			synctest.Wait()

@@ -32,6 +32,7 @@ type entry struct {
 	result  outcome // of its own check, or else of its source's
 	healthy bool    // it has been healthy since its last start
 	waking  bool    // its row went from asleep to starting, and still is starting
+	ports   portState
 
 	// Numbers of lists: see host.lists.
 	arrived   uint64 // the first that had it at its sockets; 0 if its row had them before
@@ -41,8 +42,6 @@ type entry struct {
 	kept    bool   // its source lists it with an error, so it stays as it was
 	doubt   *doubt // nil unless it is unconfirmed
 	overdue bool   // it has been unconfirmed for patience.SilentSource
-
-	rival string // while it fails: the id of a healthy machine of another app on one of its sockets
 
 	refusal  error     // of the node
 	lost     *loss     // nil unless it was taken over or destroyed
@@ -56,6 +55,7 @@ func adoptedEntry(s *sourceState, row *regionv1.Machine, traits trait.Traits) *e
 		id: row.Id, source: s, want: row, plain: row, traits: traits, overdue: traits.Unconfirmed,
 		given:   Machine{ID: row.Id, App: cmp.Or(traits.Name, row.App), State: stateOf(row, traits)},
 		result:  rowOutcome(status, traits),
+		ports:   portState{closed: traits.PortClosed},
 		healthy: row.State == started || traits.Terminating || status == check.Passing || status == check.Warning,
 	}
 	if e.result.Summary != traits.Result || e.result.Output != traits.Output {
@@ -103,6 +103,10 @@ func (e *entry) describe(m *Machine, at place, inherited *history) error {
 	if rebooted || resumed || moved {
 		e.boots, e.result, e.healthy = e.boots+1, outcome{}, false
 	}
+	traits := at.traits(e.source, m)
+	if rebooted || resumed || moved || traits.Instance != e.traits.Instance {
+		e.ports = portState{}
+	}
 	if e.plain == nil || moved || woke {
 		e.arrived = e.source.number
 	}
@@ -110,7 +114,7 @@ func (e *entry) describe(m *Machine, at place, inherited *history) error {
 		e.inherit(inherited)
 	}
 	e.described, e.given, e.at, e.plain = true, *m, at, plain
-	e.traits = at.traits(e.source, m)
+	e.traits = traits
 	e.traits.Routes, e.warning = routesOf(m, e.traits)
 	e.refusal, e.missing, e.reserved, e.probe = nil, false, time.Time{}, probe{}
 	if e.source.Shared && m.State == Terminating && m.Health == Passing {
@@ -172,10 +176,8 @@ func (e *entry) rebuild() {
 	traits.Unconfirmed = e.overdue
 	traits.Asleep = e.given.State == Asleep && e.lost == nil
 	traits.Terminating = e.given.State == Terminating && e.lost == nil && e.healthy && verdict.Status != check.Failing
-	if e.rival != "" && verdict.Status == check.Failing {
-		traits.LastResort = new(false)
-		traits.Output = shorten("machine " + e.rival + " of another app is healthy at its port")
-	}
+	e.ports.note(verdict.Result)
+	traits.SetPortClosed(e.ports.closed && row.State == started)
 	row.Metadata = withTraits(row.Metadata, traits)
 	e.want = row
 }

@@ -201,7 +201,7 @@ func (h *host) advance(now time.Time) (machines int) {
 		}
 	}
 	h.weighDoubts(now)
-	h.findRivals()
+	h.findTakenPorts()
 	h.expireReserved(now)
 	h.limits.forget(now)
 	return machines

@@ -53,8 +53,8 @@ func placed(place, cause string) string {
 }
 
 var (
-	// ownOutput matches the whole sentences that the daemon writes as an output.
-	ownOutput = regexp.MustCompile(`^(machine \S+ of another app is healthy at its port|it passes, but is not followed; [a-z', ]+)$`)
+	// ownOutput matches the whole sentence that the daemon writes as an output.
+	ownOutput = regexp.MustCompile(`^it passes, but is not followed; [a-z', ]+$`)
 	// ownPlace matches the place at the start of an output, up to its query.
 	ownPlace = regexp.MustCompile(`^at ([\d.]+|\[\S+?\]):\d+(/[^ ?]*)?`)
 )

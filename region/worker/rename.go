@@ -24,6 +24,7 @@ type history struct {
 	arrived uint64
 	result  outcome
 	healthy bool
+	ports   portState
 }
 
 // processes has the history of the processes that the daemon checks.
@@ -38,7 +39,7 @@ func (h *host) checkedProcesses(s *sourceState) processes {
 			continue
 		}
 		if p := processOf(&e.given); all[p] == nil || !all[p].healthy {
-			all[p] = &history{e.born, e.arrived, e.result, e.healthy}
+			all[p] = &history{e.born, e.arrived, e.result, e.healthy, e.ports}
 		}
 	}
 	return all
@@ -59,5 +60,6 @@ func (e *entry) inherit(from *history) {
 	e.arrived = from.arrived
 	e.result = from.result
 	e.healthy = from.healthy
+	e.ports = from.ports
 	e.boots++ // a probe that runs has another result
 }

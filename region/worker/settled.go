@@ -30,6 +30,6 @@ func (h *host) unsettleAll() { maps.Copy(h.unsettled, h.entries) }
 func (h *host) isSettled(e *entry) bool {
 	confirmed := e.described && !e.isUnconfirmed() && e.doubt == nil && !e.overdue
 	uncontested := e.refusal == nil && e.lost == nil && e.reserved.IsZero()
-	mayHaveRival := e.want.Health == failing || e.rival != ""
-	return confirmed && uncontested && !mayHaveRival && e.probe == probe{} && (h.rows[e.id] == e.want || e.queued == e.want)
+	hasTasks := e.probe != probe{} || e.watchedLife() != life{}
+	return confirmed && uncontested && !hasTasks && (h.rows[e.id] == e.want || e.queued == e.want)
 }

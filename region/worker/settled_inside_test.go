@@ -63,7 +63,7 @@ func resultsOf(h *host) []string {
 		out = append(out, row.String())
 	}
 	for id, e := range h.unsettled {
-		if e.probe != (probe{}) || e.watchedDoubt() != nil {
+		if e.probe != (probe{}) || e.watchedDoubt() != nil || e.watchedLife() != (life{}) {
 			out = append(out, "a task for "+id)
 		}
 	}

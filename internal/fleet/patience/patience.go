@@ -84,6 +84,9 @@ const (
 	// Vanished is how long a short-lived host must leave probes unanswered. A cloud may then have
 	// given its address to a stranger.
 	Vanished = time.Minute
+	// ClosedPort is how long a check may take to fail after its port has closed, beyond its own intervals.
+	// The checks of a source have intervals that we do not know.
+	ClosedPort = time.Minute
 	// Probe is the time between two probes of a port.
 	Probe = time.Second
 	// ProbeAnswer is how long a probe waits for its connection. The kernel repeats a lost packet after a second.

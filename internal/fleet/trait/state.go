@@ -22,6 +22,9 @@ func WithStateOf(metadata, other string) string {
 		t.Unconfirmed = from.Unconfirmed
 		t.Restored = from.Restored
 		t.BootOver = from.BootOver
+		if from.PortClosed { // removing it would change the digests of rows
+			t.SetPortClosed(true)
+		}
 	})
 	if err != nil {
 		return metadata

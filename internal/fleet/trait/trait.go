@@ -87,11 +87,27 @@ type Traits struct {
 
 	// Digests of rows hash this encoding. A release writes the keys that it does not know last, and sorted,
 	// so the keys that the previous release lacks must stand here in that order.
-	Fixed bool `json:"fixed,omitempty"` // its address stays its own when the worker's host boots
+	Fixed      bool `json:"fixed,omitempty"`       // its address stays its own when the worker's host boots
+	PortClosed bool `json:"port_closed,omitempty"` // see SetPortClosed
 }
 
 // IsLastResort reports whether the machine may get traffic while it fails or stops.
 func (t Traits) IsLastResort() bool { return t.LastResort == nil || *t.LastResort }
+
+// SetPortClosed says whether a failing machine's port has closed, so that another program may have it. Such
+// a machine is no last resort, but its failure counts towards a spill. Readers need only those two traits.
+func (t *Traits) SetPortClosed(closed bool) {
+	switch {
+	case closed && t.IsLastResort():
+		t.PortClosed = true
+		t.LastResort = new(false)
+		t.Unready = true
+	case !closed && t.PortClosed:
+		t.PortClosed = false
+		t.LastResort = nil
+		t.Unready = false
+	}
+}
 
 // EndsWithBoot reports whether another program may have the machine's address after its worker has booted.
 func (t Traits) EndsWithBoot() bool { return !t.Fixed && !t.Shared }
@@ -105,7 +121,7 @@ func (t Traits) HasLostItsBoot() bool {
 var keys = []string{
 	"weight", "tags", "routes", "source", "name", "result", "output",
 	"home_only", "last_resort", "unready", "drained", "terminating", "asleep", "unconfirmed", "restored", "boot_over", "instance", "boot", "verify", "check", "shared",
-	"fixed",
+	"fixed", "port_closed",
 }
 
 // Validate returns an error if the weight or a tag is out of its limits.

@@ -97,3 +97,27 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAClosedPortIsNeverHeldBack(t *testing.T) {
+	const closed = `{"firebreak":{"last_resort":false,"unready":true,"port_closed":true}}`
+	if got := trait.Of(trait.WithStateOf(`{"team":"a"}`, closed)); got.IsLastResort() || !got.Unready {
+		t.Errorf("older content with the newest state: %+v", got)
+	}
+	refuses := trait.Traits{LastResort: new(false)}
+	refuses.SetPortClosed(true)
+	refuses.SetPortClosed(false)
+	if refuses.IsLastResort() || refuses.Unready {
+		t.Errorf("a closed port has changed the machine's own setting: %+v", refuses)
+	}
+}
+
+// A proxy and a router of two releases compare digests of this text.
+func TestNewKeysAreWrittenAsThePreviousReleaseWritesUnknownOnes(t *testing.T) {
+	all := trait.Traits{Result: "HTTP 404", Shared: true, Fixed: true}
+	all.SetPortClosed(true)
+	metadata, err := trait.Set("", all)
+	const want = `{"firebreak":{"last_resort":false,"shared":true,"fixed":true,"port_closed":true}}`
+	if got := trait.WithStateOf(metadata, ""); got != want || err != nil {
+		t.Errorf("got %s, %v", got, err)
+	}
+}

@@ -2,6 +2,7 @@ package network
 
 import (
 	"net"
+	"net/netip"
 	"testing"
 	"time"
 )
@@ -35,4 +36,22 @@ func TestAProgramDoesNotSeeThatItsPortIsTried(t *testing.T) {
 		}
 	}
 	t.Errorf("the program has accepted all %d attempts that found its port open", open)
+}
+
+func TestListenerNamesTheSocketThatHasAPort(t *testing.T) {
+	for _, bind := range []string{"127.0.0.1:0", "0.0.0.0:0", ":0"} {
+		l, err := net.Listen("tcp", bind)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), l.Addr().(*net.TCPAddr).AddrPort().Port())
+		first := Listener(at)
+		if again := Listener(at); first == 0 || again != first {
+			t.Errorf("%s: the listener is %d, and then %d", bind, first, again)
+		}
+		l.Close()
+		if got := Listener(at); got == first {
+			t.Errorf("%s: the closed socket still has the port", bind)
+		}
+	}
 }

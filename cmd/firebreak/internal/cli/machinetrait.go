@@ -8,6 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
 )
@@ -37,7 +38,7 @@ var traitColumns = []struct {
 		return "yes"
 	}},
 	{"LAST RESORT", func(m machineadmin.Machine) string {
-		if m.LastResort == nil || *m.LastResort {
+		if m.LastResort == nil || *m.LastResort || trait.Of(string(m.Metadata)).PortClosed {
 			return ""
 		}
 		return "never"

@@ -48,6 +48,8 @@ func (m Machine) Idle() string {
 func (m Machine) precise(why string) string {
 	const refuses = ", and it refuses to be a last resort"
 	switch {
+	case why == whyFailing && trait.Of(string(m.Metadata)).PortClosed:
+		return why + ", and its port has closed, so another program may have it"
 	case why == whyFailing && m.refusesLastResort() && !m.Terminating:
 		return why + refuses
 	case why != whyStopping:

@@ -66,6 +66,8 @@ func TestTheStorySaysWhetherAFailingMachineIsALastResort(t *testing.T) {
 		``:                    "is only a last resort: its health is failing",
 		`"weight":0`:          "gets no traffic: its health is failing",
 		`"last_resort":false`: "gets no traffic: its health is failing, and it refuses to be a last resort",
+
+		`"last_resort":false,"port_closed":true`: "gets no traffic: its health is failing, and its port has closed, so another program may have it",
 	} {
 		found := describe([]regionClaim{{&regionpb.Machine{
 			Id: "m", App: "web", Worker: "w1", State: regionpb.MachineState_MACHINE_STATE_STARTED, Epoch: 1, Current: true,

@@ -78,13 +78,13 @@ func waitClosed(ctx context.Context, sockets []netip.AddrPort, grace time.Durati
 	}
 }
 
-// podsPerSecond limits how many machines of a shared source one replica tries.
-const podsPerSecond = 500
+// machinesPerSecond limits how many machines one process tries.
+const machinesPerSecond = 500
 
 // waitPodClosed counts only a port that it has seen open, because a network policy may refuse this
 // replica and admit the proxies.
 func waitPodClosed(ctx context.Context, sockets []netip.AddrPort, pods int, connect func(context.Context, netip.AddrPort) error) bool {
-	round := time.Duration(max(pods, 1)) * time.Second / podsPerSecond
+	round := time.Duration(max(pods, 1)) * time.Second / machinesPerSecond
 	wasOpen := make([]bool, len(sockets))
 	for pause := rand.N(round); backoff.Wait(ctx, pause) == nil; pause = max(round, maxPause) {
 		for i, socket := range sockets {

@@ -1,6 +1,6 @@
 // Package recheck checks a machine from its row alone, while its source cannot confirm it. The
 // worker daemon does so for a source that fails, and the node for a daemon that is silent.
-// Package evidence says what the results mean.
+// Both also watch whether a machine's ports stay open. Package evidence says what the results mean.
 package recheck
 
 import (

@@ -156,6 +156,7 @@ func (s *StandIn) amend(in *machine.Input) bool {
 		if found.result.Status != 0 {
 			t.Result, t.Output = printable.Clip(found.result.Summary, maxResult), ""
 		}
+		w.notePort(t)
 	})
 	if err == nil && len(metadata) <= fleet.MaxMetadata {
 		m.Metadata = metadata

@@ -154,3 +154,47 @@ func TestMachineOfASilentDaemonKeepsItsCheckAndEndsWithItsPort(t *testing.T) {
 		<-n.wrote
 	}
 }
+
+func TestMachineOfASilentDaemonIsNoLastResortOnceAnotherProgramHasItsPort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		at := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+		first, err := net.ListenTCP("tcp", at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at = first.Addr().(*net.TCPAddr)
+		in := started("a", trait.Traits{Source: "consul"}, table.Service{Port: uint32(at.Port)})
+		in.Health = claim.Failing
+		n := start(t, in)
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+		if len(n.wrote) > 0 {
+			t.Errorf("its port has stayed open: %v", n.snapshot())
+		}
+		first.Close()
+		second, err := net.ListenTCP("tcp", at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer second.Close()
+		time.Sleep(3 * time.Second)
+		if row := n.snapshot()["a"].Machine; trait.Of(row.Metadata).IsLastResort() {
+			t.Errorf("another program has its port: %v", row)
+		}
+	})
+}
+
+func TestPassingCheckOfASilentDaemonsMachineEndsAClosedPort(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	traits := trait.Traits{Check: "http:/healthz interval=100ms timeout=1m"}
+	traits.SetPortClosed(true)
+	in := started("a", traits, table.Service{Port: uint32(server.Listener.Addr().(*net.TCPAddr).Port)})
+	in.Health = claim.Failing
+	n := start(t, in)
+	<-n.wrote
+	in = n.snapshot()["a"]
+	if got := trait.Of(in.Machine.Metadata); in.Health != claim.Passing || !got.IsLastResort() || got.Unready {
+		t.Errorf("it passes, and is %v", in)
+	}
+}

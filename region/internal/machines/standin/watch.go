@@ -1,6 +1,7 @@
 package standin
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -27,8 +28,9 @@ type watch struct {
 }
 
 type results struct {
-	closed bool
-	result check.Result // zero until the check has a new one
+	closed       bool
+	closedLately bool         // see recheck.FollowPorts; the port may be open again
+	result       check.Result // zero until the check has a new one
 }
 
 // followWatches starts and stops watches, so that each row has one.
@@ -63,6 +65,11 @@ func (s *StandIn) startWatch(ctx context.Context, row *regionv1.Machine, machine
 		}
 	})
 	c := recheck.Decode(traits.Check)
+	if row.Health != 0 && !traits.Shared {
+		s.tasks.Go(func() {
+			recheck.FollowPorts(ctx, row, c, machines, func(closed bool) { note(func(r *results) { r.closedLately = closed }) })
+		})
+	}
 	if target, ok := recheck.SocketOf(row, c.Service, false); ok && c != (check.Check{}) {
 		s.tasks.Go(func() {
 			check.Follow(ctx, c, target, was, func(result check.Result) { note(func(r *results) { r.result = result }) })
@@ -84,10 +91,20 @@ func (w *watch) finding() evidence.Finding {
 	})
 }
 
+// notePort updates whether a failing machine's port has closed, as its daemon would.
+func (w *watch) notePort(t *trait.Traits) {
+	found := w.results()
+	fails := cmp.Or(found.result.Status, check.Status(w.row.Health)) == check.Failing
+	t.SetPortClosed(fails && (t.PortClosed || found.closedLately || recheck.IsRefused(found.result)))
+}
+
 // differsFrom reports whether a row lacks something that the watch knows.
 func (w *watch) differsFrom(row *regionv1.Machine) bool {
 	finding := w.finding()
 	status := w.results().result.Status
-	return finding.Verdict() == evidence.Gone || finding == evidence.Silent && !trait.IsUnconfirmed(row.Metadata) ||
-		status != 0 && status != check.Status(row.Health)
+	has := trait.Of(row.Metadata)
+	wants := has
+	w.notePort(&wants)
+	return finding.Verdict() == evidence.Gone || finding == evidence.Silent && !has.Unconfirmed ||
+		status != 0 && status != check.Status(row.Health) || wants.PortClosed != has.PortClosed
 }
