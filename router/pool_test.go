@@ -42,9 +42,9 @@ func endpointsOf(pool *poolv1.Pool) string {
 func TestALookupWithAHomeGivesTheFinishedPool(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "ams", "iad", "nrt")
-	w.regions["iad"].serve("good", "192.0.2.1", `"tags":["blue"]`)
-	w.regions["ams"].serve("weightless", "192.0.2.2", `"weight":0`)
-	w.regions["ams"].serve("private", "192.0.2.3", `"home_only":true`)
+	w.regions["iad"].serve("good", "10.0.0.1", `"tags":["blue"]`)
+	w.regions["ams"].serve("weightless", "10.0.0.2", `"weight":0`)
+	w.regions["ams"].serve("private", "10.0.0.3", `"home_only":true`)
 	w.regions["ams"].serve("local", "127.0.0.1", ``)
 	w.global.report("iad", "web")
 	w.global.report("ams", "web")
@@ -58,14 +58,14 @@ func TestALookupWithAHomeGivesTheFinishedPool(t *testing.T) {
 		path string
 		want string
 	}{
-		{&routerv1.LookupRequest{Home: "iad"}, "web?home=iad", "good 192.0.2.1:80"},
-		{&routerv1.LookupRequest{Home: "nrt"}, "web?home=nrt", "good 192.0.2.1:80"},
-		{&routerv1.LookupRequest{Home: "ams"}, "web?home=ams", "private 192.0.2.3:80"},
-		{&routerv1.LookupRequest{Home: "ams", OneHost: true}, "web?home=ams&one_host=true", "local 127.0.0.1:80, private 192.0.2.3:80"},
-		{&routerv1.LookupRequest{Home: "ams", Tag: "blue"}, "web+blue?home=ams", "good 192.0.2.1:80"},
+		{&routerv1.LookupRequest{Home: "iad"}, "web?home=iad", "good 10.0.0.1:80"},
+		{&routerv1.LookupRequest{Home: "nrt"}, "web?home=nrt", "good 10.0.0.1:80"},
+		{&routerv1.LookupRequest{Home: "ams"}, "web?home=ams", "private 10.0.0.3:80"},
+		{&routerv1.LookupRequest{Home: "ams", OneHost: true}, "web?home=ams&one_host=true", "local 127.0.0.1:80, private 10.0.0.3:80"},
+		{&routerv1.LookupRequest{Home: "ams", Tag: "blue"}, "web+blue?home=ams", "good 10.0.0.1:80"},
 		{&routerv1.LookupRequest{Home: "iad", Service: "grpc"}, "web?home=iad&service=grpc", ""},
 		{&routerv1.LookupRequest{Home: "nrt", Failover: none}, "web?home=nrt&failover=", ""},
-		{&routerv1.LookupRequest{Home: "nrt", Failover: &routerv1.Regions{Regions: []string{"gone", "iad"}}}, "web?home=nrt&failover=gone,iad", "good 192.0.2.1:80"},
+		{&routerv1.LookupRequest{Home: "nrt", Failover: &routerv1.Regions{Regions: []string{"gone", "iad"}}}, "web?home=nrt&failover=gone,iad", "good 10.0.0.1:80"},
 	} {
 		tc.req.App = "web"
 		var called, fetched *poolv1.Pool

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -59,6 +60,10 @@ type Config struct {
 	// Failover lists in order the regions that take the traffic which Home cannot. Nil means all
 	// regions, first those of the home's locality. An empty list means none.
 	Failover []string
+
+	// PrivateNetworks declares public ranges private, because a tunnel or a cloud's own network leads there.
+	// A catalog with Home leaves out a machine of another region at any other public address, unless its port speaks TLS.
+	PrivateNetworks []netip.Prefix
 
 	// Routes makes the catalog keep the fleet's routes: see Client.Routes. It then watches each app
 	// that has a route, or ran in Home in the last day.

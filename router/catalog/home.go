@@ -60,6 +60,7 @@ func (c *Client) openHome(nodes *tls.Config) {
 		TLS: nodes, Dial: dial, Guard: cfg.Guard,
 		AllApps: cfg.AllApps, Apps: c.wanted.all, AppsChanged: c.wanted.changedForHome, Events: c.home.events, Relist: c.home.restart,
 	}
+	c.core.Home.SetHosts(c.home.watcher.Book.Hosts())
 	if !cfg.NoCanary { // otherwise it is no proxy
 		c.home.watcher.Answer = c.answer
 	}

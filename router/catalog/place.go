@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +21,9 @@ func (c Config) validateHome() error {
 	if err := home.CheckFailover(c.Home, c.Failover); err != nil {
 		return fmt.Errorf("field Failover: %w", err)
 	}
+	if slices.ContainsFunc(c.PrivateNetworks, func(n netip.Prefix) bool { return !n.IsValid() }) {
+		return errors.New("field PrivateNetworks: a range is invalid: create each with netip.ParsePrefix")
+	}
 	return nil
 }
 
@@ -29,6 +34,7 @@ func (c Config) place() endpoint.Place {
 	if p.Home == "" {
 		return p
 	}
+	p.PrivateNetworks = slices.Clone(c.PrivateNetworks)
 	host, _ := os.Hostname() // without it, the proxy's own name still counts
 	host, _, _ = strings.Cut(strings.ToValidUTF8(host, ""), ".")
 	p.Hosts = slices.Compact([]string{host, c.Client})

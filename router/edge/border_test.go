@@ -33,7 +33,7 @@ type border struct {
 func machine(app, id string, port uint32) *regionv1.Machine {
 	return &regionv1.Machine{
 		Id: id, App: app, State: regionv1.MachineState_MACHINE_STATE_STARTED,
-		Addresses: []string{"192.0.2.1"}, Services: []*regionv1.Service{{Name: "http", Port: port}},
+		Addresses: []string{"10.0.0.1"}, Services: []*regionv1.Service{{Name: "http", Port: port}},
 	}
 }
 
@@ -42,7 +42,7 @@ var (
 	bad  = machine("shop", "bad", 666)
 )
 
-const onlyGood = "192.0.2.1:80"
+const onlyGood = "10.0.0.1:80"
 
 // newBorder returns a fleet without machines.
 func newBorder(t *testing.T, change func(*edge.Config)) *border {
@@ -191,8 +191,8 @@ func TestAnEdgeWithholdsARowThatHasCrashedItsProxy(t *testing.T) {
 
 			b.proxy("iad", harm)
 			b.Reconcile(b.nodes["iad"], machine("shop", "next", 81), bad)
-			b.awaitShop("iad", "192.0.2.1:81")
-			b.awaitShop("ams", "192.0.2.1:81")
+			b.awaitShop("iad", "10.0.0.1:81")
+			b.awaitShop("ams", "10.0.0.1:81")
 			b.Reconcile(b.nodes["iad"], good, bad)
 			b.awaitHold()
 			b.wantSpared(abroad)
@@ -204,7 +204,7 @@ func TestAnEdgeWithholdsARowThatCrashesItsProxyAtTheStart(t *testing.T) {
 	t.Parallel()
 	b := newBorder(t, func(*edge.Config) {})
 	b.Reconcile(b.nodes["iad"], bad)
-	b.awaitShop("iad", "192.0.2.1:666")
+	b.awaitShop("iad", "10.0.0.1:666")
 	routertest.Receive(t, b.proxy("iad", crashesAtLoad))
 	b.awaitShop("iad", "")
 }
@@ -241,7 +241,9 @@ func TestAReleasedRowThatTemplatesRefuseStopsNothingElse(t *testing.T) {
 	awaitAdmin(t, b.edges["ams"], "/readyz", "machine iad/iad-1/bad of app shop")
 
 	b.Reconcile(b.nodes["iad"], good, bad, machine("api", "a", 81))
-	b.Reconcile(b.nodes["ams"], machine("web", "w", 82))
+	abroad := machine("web", "w", 82)
+	abroad.Addresses = []string{"10.1.0.1"}
+	b.Reconcile(b.nodes["ams"], abroad)
 	awaitFiles("81;80;82;")
 	if list := b.canaries(); strings.Contains(list.String(), "failed") {
 		t.Errorf("canaries: %v", list)

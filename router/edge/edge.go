@@ -90,9 +90,10 @@ type Config struct {
 	Apps      backend.Apps     // watched from the start; others are watched from the first question for them
 	Partial   bool             // the first files and clusters do not wait until every region is covered
 
-	Proxy         backend.Proxy // zero if the proxy serves no routes
-	ProbeMachines bool          // as in catalog.Config
-	NoProbes      bool          // as in catalog.Config
+	Proxy           backend.Proxy  // zero if the proxy serves no routes
+	PrivateNetworks []netip.Prefix // as in catalog.Config
+	ProbeMachines   bool           // as in catalog.Config
+	NoProbes        bool           // as in catalog.Config
 
 	Templates []template.Spec
 	Socket    string // of the region node on this host, for SQL in templates; empty for none
@@ -193,7 +194,8 @@ func (e *Edge) openCatalog() (err error) {
 		OnHang:     func() {}, // the proxy is another process, and an alarm says that it hangs
 		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
 		Routes: e.routes, Domains: cfg.Proxy.Domains, MaxForeignRoutes: cfg.Proxy.ForeignLimit(),
-		Home: cfg.Home, Failover: cfg.Failover, HomeNodes: cfg.HomeNodes, ProbeMachines: cfg.ProbeMachines, NoProbes: cfg.NoProbes,
+		Home: cfg.Home, Failover: cfg.Failover, PrivateNetworks: cfg.PrivateNetworks, HomeNodes: cfg.HomeNodes,
+		ProbeMachines: cfg.ProbeMachines, NoProbes: cfg.NoProbes,
 		HomeTLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Node, identity.Gateway)),
 	})
 	if err != nil {

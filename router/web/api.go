@@ -80,7 +80,7 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "GET", Path: "/api/v1/apps/{app}/history", Summary: "Get an app's healthy machines by region over time, with its deploys, failed checks, spills, canary waits and alarms; 'from' replaces 'hours'",
 			Query: []string{"hours", "from"}, QueryDoc: historyParameters, Response: history.AppHistory{}, Serve: h.cached(h.appHistory)},
 		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "With 'home', get the pool that a proxy of that region uses. Without it, list the machines of an app that can take traffic, best first; the key 'idle' counts the other machines",
-			Query: []string{"service", "home", "failover", "one_host"}, QueryDoc: whereParameters, Serve: h.cached(h.where)},
+			Query: []string{"service", "home", "failover", "one_host", "private_networks"}, QueryDoc: whereParameters, Serve: h.cached(h.where)},
 		{Method: "GET", Path: "/api/v1/routes", Summary: "List the routes of the edges, and the claims that they refuse",
 			Query: []string{"edge", "app", "host"}, Response: routeview.List{}, Serve: h.cached(h.listRoutes)},
 		{Method: "GET", Path: "/api/v1/routes/match", Summary: "Get the route of a URL, or why it has none",

@@ -33,13 +33,13 @@ func (r *routerWithEdges) ListRegions(context.Context, *routerv1.ListRegionsRequ
 
 func TestTheAnswerAboutAnAppHasTheResultsOfProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &regionv1.Machine{Id: "m1", Worker: "w1", Addresses: []string{"192.0.2.1"}, Current: true, Routable: true, Suspect: true}
+		m := &regionv1.Machine{Id: "m1", Worker: "w1", Addresses: []string{"10.0.0.1"}, Current: true, Routable: true, Suspect: true}
 		r := &routerWithEdges{router: router{watch: []*routerv1.WatchResponse{
 			{Region: "ams", Event: &routerv1.WatchResponse_Machine{Machine: m}},
 			{Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{}}},
 		}}}
 		for name, state := range map[string]string{"e1": alarm.Alive, "gone": "unreachable"} {
-			found := []*routerv1.ProbeFinding{{Region: "ams", Worker: "w1", Address: "192.0.2.1", Finding: "unreachable"}}
+			found := []*routerv1.ProbeFinding{{Region: "ams", Worker: "w1", Address: "10.0.0.1", Finding: "unreachable"}}
 			report := &routerv1.EdgeReport{Name: name, Place: &routerv1.Place{Home: "ams"}, ProbeFindings: found}
 			r.edges = append(r.edges, overview.Edge{Name: name, State: state, Report: report, ClosedPaths: []poolview.ClosedPath{{Region: "ams"}}})
 		}

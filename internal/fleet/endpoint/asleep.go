@@ -20,7 +20,7 @@ func (p Place) ArrangeAsleep(asleep []Endpoint) {
 		for i := range asleep {
 			e := &asleep[i]
 			e.Distance = p.Distance(e.Region, e.Locality)
-			e.Addresses = p.Reachable(e)
+			p.Admit(e)
 		}
 	}
 	sortEndpoints(asleep, p.compareAsleep)

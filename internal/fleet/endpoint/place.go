@@ -2,7 +2,9 @@ package endpoint
 
 import (
 	"cmp"
+	"maps"
 	"math"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -16,7 +18,18 @@ type Place struct {
 	Locality string   // regions of this locality come before the others
 	Hosts    []string // names of its host
 	OneHost  bool     // the whole fleet runs on that host
+
+	// PrivateNetworks has the public ranges that the operator has declared private.
+	PrivateNetworks []netip.Prefix
+
+	// HomeAddresses has the addresses that the home uses, or at least those that a foreign machine has too. Each has
+	// the apps that the home runs there: their foreign machines are the same service, or have moved with the address.
+	// The address of a host has no apps.
+	HomeAddresses map[netip.Addr][]string
 }
+
+// maxReportedAddresses limits the HomeAddresses in a report.
+const maxReportedAddresses = 128
 
 // Values of Endpoint.Distance. The regions of a failover list count up from nearby.
 const (
@@ -32,14 +45,28 @@ func PlaceOf(p *routerv1.Place) Place {
 	if p.GetFailover() != nil {
 		out.Failover = append([]string{}, p.GetFailover().GetRegions()...)
 	}
+	out.PrivateNetworks, _ = ParseNetworks(p.GetPrivateNetworks()) // the proxy has checked them
+	out.HomeAddresses = map[netip.Addr][]string{}
+	for _, text := range p.GetHomeAddresses() {
+		if address, valid := parseAddress(text); valid {
+			out.HomeAddresses[address] = nil
+		}
+	}
 	return out
 }
 
-// Proto is the inverse of PlaceOf.
+// Proto is the inverse of PlaceOf. Of HomeAddresses, it has only the first addresses.
 func (p Place) Proto() *routerv1.Place {
 	out := &routerv1.Place{Home: p.Home, Locality: p.Locality, Hosts: p.Hosts, OneHost: p.OneHost}
 	if p.Failover != nil {
 		out.Failover = &routerv1.Regions{Regions: p.Failover}
+	}
+	for _, network := range p.PrivateNetworks {
+		out.PrivateNetworks = append(out.PrivateNetworks, network.String())
+	}
+	addresses := slices.SortedFunc(maps.Keys(p.HomeAddresses), netip.Addr.Compare)
+	for _, address := range addresses[:min(len(addresses), maxReportedAddresses)] {
+		out.HomeAddresses = append(out.HomeAddresses, address.String())
 	}
 	return out
 }
@@ -51,13 +78,13 @@ func (p Place) MayUse(region string, homeOnly bool) bool {
 }
 
 // Arrange prepares an app's candidates for Select and Offered, in place. It sorts them, sets their
-// Distance, and removes the loopback addresses of other hosts.
+// Distance, and removes what Admit refuses.
 func (p Place) Arrange(candidates []Endpoint) []Endpoint {
 	if p.Home != "" {
 		for i := range candidates {
 			e := &candidates[i]
 			e.Distance = p.Distance(e.Region, e.Locality)
-			e.Addresses = p.Reachable(e)
+			p.Admit(e)
 		}
 		candidates = slices.DeleteFunc(candidates, func(e Endpoint) bool { return len(e.Addresses) == 0 })
 	} else {
@@ -143,21 +170,4 @@ func level(e *Endpoint) int {
 		return int(e.Distance) + math.MaxUint16
 	}
 	return int(e.Distance)
-}
-
-// Reachable returns the addresses at which the proxy can reach a machine. A loopback address of
-// another host would reach some program on the proxy's own host.
-func (p Place) Reachable(e *Endpoint) []string {
-	if p.Home == "" || p.OneHost || !slices.ContainsFunc(e.Addresses, isLoopback) {
-		return e.Addresses
-	}
-	if e.Region == p.Home && slices.ContainsFunc(p.Hosts, func(host string) bool { return strings.EqualFold(host, e.Worker) }) {
-		return e.Addresses
-	}
-	return slices.DeleteFunc(slices.Clone(e.Addresses), isLoopback)
-}
-
-func isLoopback(text string) bool {
-	addr, _ := parseAddress(text)
-	return addr.IsLoopback()
 }

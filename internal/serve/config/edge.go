@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 )
@@ -18,6 +19,7 @@ type Edge struct {
 	Common
 	Home            string     `toml:"home,omitempty" aka:"region" doc:"this edge's region; without one, a bad deploy in any region fails requests here"`
 	Failover        *[]string  `toml:"failover" doc:"regions, in order, for the traffic that the home cannot serve; unset means all, [] none"`
+	PrivateNetworks []string   `toml:"private_networks,omitempty" doc:"public CIDR ranges that a private network leads to; other regions get plain HTTP only there, and at private addresses"`
 	Routers         []string   `toml:"routers" doc:"gRPC host:port of the routers"`
 	Apps            []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; the edge starts watching any other app at its first lookup"`
 	Partial         bool       `toml:"partial" doc:"at startup, write output files and serve Envoy clusters even if a region is unreachable"`
@@ -39,6 +41,12 @@ func (e *Edge) FailoverList() []string {
 		return nil
 	}
 	return append([]string{}, *e.Failover...)
+}
+
+// Networks returns the value of private_networks.
+func (e *Edge) Networks() []netip.Prefix {
+	networks, _ := endpoint.ParseNetworks(e.PrivateNetworks) // check reports the error
+	return networks
 }
 
 // NeverProbes reports whether probe_machines is false.
@@ -121,6 +129,8 @@ func (e *Edge) check() []configfile.Problem {
 	}
 	f.add("home", home.Check(e.Home))
 	f.add("failover", home.CheckFailover(e.Home, e.FailoverList()))
+	_, err := endpoint.ParseNetworks(e.PrivateNetworks)
+	f.add("private_networks", err)
 	if len(e.Routers) == 0 {
 		f.add("routers", errors.New("is missing: an edge needs the addresses of the routers"))
 	}

@@ -33,6 +33,7 @@ func TestMistakesInHomeAndFailoverAreNamed(t *testing.T) {
 	for lines, want := range map[string]string{
 		"home = 'IAD'":                            `home: region name "IAD"`,
 		"region = 'iad'":                          `did you mean "home"`,
+		"private_networks = ['203.0.113.7']":      `private_networks: "203.0.113.7": want a range`,
 		"failover = []":                           "failover: applies only to a proxy that has a home",
 		"home = 'iad'\nfailover = 'ams'":          "failover: want a list of strings",
 		"home = 'iad'\nfailover = ['*']":          `failover: region name "*"`,

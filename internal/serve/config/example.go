@@ -42,6 +42,7 @@ func sample(role Role) File {
 		c.Node, c.Admin, c.Locality, c.Control = "e1", "127.0.0.1:7702", "us-east", ""
 		f.Home = "iad"
 		f.Failover = &[]string{"ord", "ams"}
+		f.PrivateNetworks = []string{"2001:db8:100::/48"}
 		f.ProbeMachines = new(true)
 		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"*"}
 		f.DNS.Listen, f.XDS.Listen = "127.0.0.1:7753", "127.0.0.1:7701"
@@ -94,7 +95,7 @@ func Example(role Role) string {
 			mark = "EDIT: "
 		}
 		key := strings.TrimPrefix(f.Key, table+".")
-		if key == "failover" || key == "probe_machines" { // no value has the effect of leaving it out
+		if key == "failover" || key == "probe_machines" || key == "private_networks" { // the example's value is not the default
 			key = "# " + key
 		}
 		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, key, Render(values[f.Key]))

@@ -77,7 +77,9 @@ type Core struct {
 
 	regions           regionSettings
 	spills            spills
-	reportChanged     bool // see TakeReportChanged
+	homeAddresses     homeAddresses
+	refusals          map[string][]refusal // by app; no list is empty
+	reportChanged     bool                 // see TakeReportChanged
 	apps              map[string]*app
 	otherStates       map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
 	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps
@@ -149,13 +151,14 @@ func New(locality string) *Core {
 	c := &Core{
 		Place: endpoint.Place{Locality: locality}, regions: newRegionSettings(), apps: map[string]*app{},
 		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
-		followers: map[string]*follower{}, removals: map[string]int64{},
+		followers: map[string]*follower{}, removals: map[string]int64{}, refusals: map[string][]refusal{},
 	}
 	c.Home = &Home{c: c, listed: map[string]listing{}, due: map[string]struct{}{}}
 	c.Routes = &Routes{c: c, table: &route.Table{}, claims: map[string]appClaims{}}
 	c.Scope = &Scope{c: c}
 	c.Probes = &Probes{c: c}
 	c.spills = spills{c: c, byApp: map[string]spill{}}
+	c.homeAddresses = homeAddresses{c: c, users: map[[16]byte]users{}}
 	c.TryRows(trial.Config{})
 	return c
 }
@@ -234,6 +237,7 @@ func (c *Core) forget(name string, ended bool) {
 	}
 	delete(c.apps, name)
 	c.spills.end(name)
+	c.setRefusals(name, nil)
 	c.Routes.setClaims(name, appClaims{})
 	c.dirty[name] = struct{}{}
 	if staysHome {

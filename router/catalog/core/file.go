@@ -115,7 +115,7 @@ func (c *Core) appendPart(b []byte, region string, p *part, removals map[string]
 	return b
 }
 
-// Load replaces the content by that of a last-good file. An empty name accepts files of
+// Load fills a new Core from a last-good file. An empty name accepts files of
 // any fleet. It returns when the content was last current. On an error, which is an
 // ErrFile, it changes nothing.
 func (c *Core) Load(data []byte, fleetName string, now time.Time) (current time.Time, err error) {
@@ -167,6 +167,7 @@ func (c *Core) Load(data []byte, fleetName string, now time.Time) (current time.
 		c.dirty[name] = struct{}{}
 		for region, p := range a.parts { // in any order
 			p.marks = c.follower(region).Recall(fleet.App(name))
+			c.homeAddresses.countPart(region, p, +1)
 		}
 	}
 	return current, nil

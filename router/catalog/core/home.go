@@ -180,5 +180,6 @@ func (h *Home) update() {
 		}
 		h.due = map[string]struct{}{} // a cleared map would keep its size
 	}
+	c.homeAddresses.update()
 	h.advanceStart()
 }

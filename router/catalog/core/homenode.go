@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"net/netip"
 	"time"
 
 	fleetclaim "github.com/firebreak-dev/firebreak/internal/fleet/claim"
@@ -24,6 +25,7 @@ const (
 	NodeEnded                          // the stream has ended or the node is silent, and another node is being looked for
 	NodeResumed                        // a silent node answers again
 	NodePositions                      // the node has sent everything up to Positions
+	NodeHosts                          // the home's nodes have the addresses Hosts
 )
 
 // NodeEvent is news from the watch of a node of the home.
@@ -31,6 +33,7 @@ type NodeEvent struct {
 	Kind      NodeEventKind
 	App       string
 	Rows      []NodeRow
+	Hosts     []netip.Addr
 	Positions follow.Positions // nil if the node sends none
 	Withholds bool             // with Positions: the node has rows that it does not show
 	Ready     bool             // the node has caught up with its region
@@ -112,6 +115,8 @@ func (h *Home) StepNode(e NodeEvent, now time.Time) {
 		h.node.positions = e.Positions
 		h.node.withholds = e.Withholds
 		c.follower(c.Place.Home).Review()
+	case NodeHosts:
+		h.SetHosts(e.Hosts)
 	case NodeSynced:
 		h.endLists(e.All)
 	default:

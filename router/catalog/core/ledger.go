@@ -96,6 +96,7 @@ func (ch chooser) updateRoster() roster {
 	}
 	oldCandidates, oldAsleep := ch.decode(before, l.regions, 0)
 	candidates, asleep := ch.decode(after, l.regions, 0)
+	r.refusals = c.admit(c.refusalsWithout(ch.name, oldCandidates), candidates)
 	r.candidates = c.place().Rearrange(r.candidates, oldCandidates, candidates, l.sockets)
 	r.asleep = c.place().RearrangeAsleep(r.asleep, oldAsleep, asleep)
 	return r

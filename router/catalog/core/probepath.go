@@ -105,7 +105,7 @@ func (p *Probes) samplesOf(region string, apps []string, counts func(claim) bool
 				if (version{Data: cl.data}).Standing() != follow.Serving || !counts(cl) {
 					continue
 				}
-				t := p.portsOf(region, cl)
+				t := p.portsOf(name, region, cl)
 				if len(t.Ports) == 0 {
 					continue
 				}

@@ -110,7 +110,7 @@ func (p *Probes) targetOf(name, region string, cl claim) (t probe.Target, found 
 	if version == t.Version {
 		return t, found, true
 	}
-	t = p.portsOf(region, cl)
+	t = p.portsOf(name, region, cl)
 	t.Saved = p.saved[savedKey{name, t.Key, t.Address}]
 	return t, max(found, t.Saved), len(t.Ports) > 0
 }
@@ -122,9 +122,9 @@ func (p *Probes) bareTarget(region string, cl claim) probe.Target {
 }
 
 // portsOf returns a claim as a target. It has no ports if the proxy has no TCP port to connect to.
-func (p *Probes) portsOf(region string, cl claim) probe.Target {
+func (p *Probes) portsOf(name, region string, cl claim) probe.Target {
 	t := p.bareTarget(region, cl)
-	e := p.socketsOf(region, cl)
+	e := p.socketsOf(name, region, cl)
 	t.Address = firstAddress(&e)
 	if !t.Address.IsValid() {
 		return t
@@ -149,11 +149,11 @@ func tcpPorts(e *Endpoint) (ports []uint16) {
 
 // socketsOf returns an endpoint with only the names of a claim, its services, and the addresses that the
 // proxy may use.
-func (p *Probes) socketsOf(region string, cl claim) Endpoint {
+func (p *Probes) socketsOf(name, region string, cl claim) Endpoint {
 	key := fields(cl.data)
 	addresses, services := cl.sockets()
-	e := Endpoint{Region: region, Worker: key.string(), Machine: key.string(), Addresses: addresses.strings(nil), Services: services.services()}
-	e.Addresses = p.c.Place.Reachable(&e)
+	e := Endpoint{App: name, Region: region, Worker: key.string(), Machine: key.string(), Addresses: addresses.strings(nil), Services: services.services()}
+	p.c.place().Admit(&e)
 	if p.LoopbackOnly && !firstAddress(&e).IsLoopback() {
 		e.Addresses = nil
 	}

@@ -17,7 +17,7 @@ type regionSettings struct {
 	localities map[string]string
 	orders     map[string]order.Region
 	ahead      []string // the regions for which the last list had an earlier order than the one here
-	version    uint32   // rises when a locality or an order changes
+	version    uint32   // rises when a locality, an order or Core.homeAddresses.shared changes
 }
 
 func newRegionSettings() regionSettings {
@@ -105,9 +105,10 @@ func (c *Core) Regions(list []*routerv1.RegionInfo) {
 	}
 }
 
-// place returns Place with the locality of the home, if the home has one.
+// place returns Place with the home's addresses, and with its locality if it has one.
 func (c *Core) place() endpoint.Place {
 	p := c.Place
+	p.HomeAddresses = c.homeAddresses.shared
 	if p.Home != "" {
 		p.Locality = cmp.Or(c.regions.locality(p.Home), p.Locality)
 	}

@@ -11,9 +11,12 @@ func (c *Core) TakeReportChanged() bool {
 	return changed
 }
 
-// Describe adds the proxy's place, its spills, the source of its home's machines and the findings of its probes to a report.
+// Describe adds the proxy's place, its refusals and spills, the source of its home's machines and the findings of
+// its probes to a report.
 func (c *Core) Describe(report *routerv1.EdgeReport) {
-	report.Place = c.place().Proto()
+	place := c.place()
+	place.HomeAddresses = c.describeRefusals(report)
+	report.Place = place.Proto()
 	report.HomeFallback = c.Home.fallback
 	c.Probes.describe(report)
 	c.regions.describe(report)

@@ -11,6 +11,7 @@ import (
 type roster struct {
 	candidates []Endpoint
 	asleep     []Endpoint
+	refusals   []refusal
 	regions    censuses
 	sockets    *endpoint.Sockets // of the candidates; may be nil
 	ledger     *ledger           // nil for a small app
@@ -49,6 +50,7 @@ func (ch chooser) choose() {
 	}
 	a.chosen.idle = uint32(r.regions.current() - len(a.chosen.endpoints))
 	a.ranAtHome = len(endpoint.HomeOf(r.candidates)) > 0 || a.ranAtHome && !fellAsleepAtHome(before.asleep, r.asleep)
+	ch.c.setRefusals(ch.name, r.refusals)
 	ch.c.spills.note(ch.name, a, r)
 	for region, p := range a.parts { // in any order
 		p.claims = shrink(p.claims)
@@ -73,9 +75,10 @@ func (ch chooser) newRoster() roster {
 	regions.updateNames(c.Place.Home)
 	c.Routes.collectClaims(ch.name, regions)
 	candidates, asleep := ch.decode(parts, regions, ch.claims)
+	refusals := c.admit(nil, candidates)
 	c.place().ArrangeAsleep(asleep)
 	return roster{
-		candidates: shrink(c.place().Arrange(candidates)), asleep: shrink(asleep), regions: regions,
+		candidates: shrink(c.place().Arrange(candidates)), asleep: shrink(asleep), refusals: refusals, regions: regions,
 		ledger: newLedger(regions, len(parts), ch.claims),
 	}
 }

@@ -91,14 +91,18 @@ func (s store) Set(k follow.Key, v version) {
 // serve stores a version. A change of what the catalog does not keep, such as a check's output, wakes no proxy.
 func (s store) serve(v version) {
 	cl := claim{data: v.Data, digest: v.Digest}
+	before := s.p.version(cl.key())
 	if s.p.put(cl.key(), cl) {
+		s.c.homeAddresses.replace(s.Region, before, cl.data)
 		s.c.change(s.Topic)
 	}
 }
 
 func (s store) Remove(k follow.Key, _ bool) {
 	s.c.Trials.End(trial.Row{Topic: s.Topic, Key: k})
-	if s.p.remove(encodeKey(k)) {
+	key := encodeKey(k)
+	s.c.homeAddresses.replace(s.Region, s.p.version(key), "")
+	if s.p.remove(key) {
 		s.c.change(s.Topic)
 	}
 }
@@ -160,6 +164,7 @@ func (s store) isBlank() bool {
 func (s store) drop(ended bool) {
 	s.follower().Drop(s, ended)
 	s.c.Trials.Forget(s.Topic)
+	s.c.homeAddresses.countPart(s.Region, s.p, -1)
 	delete(s.c.apps[s.App].parts, s.Region)
 	s.c.change(s.Topic)
 }

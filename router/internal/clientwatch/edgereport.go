@@ -203,6 +203,7 @@ func boundedPlace(reported *routerv1.Place) *routerv1.Place {
 	p.Locality = printable.Clip(p.Locality, maxNameBytes)
 	p.Failover = clip(p.Failover)
 	p.Hosts = clip(p.Hosts)
+	p.PrivateNetworks = p.PrivateNetworks[:min(len(p.PrivateNetworks), maxPlaceNames)]
 	return p.Proto()
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
@@ -19,6 +20,7 @@ import (
 const (
 	maxAnswer   = 4 << 20 // what a gRPC client accepts by default
 	maxFailover = 256
+	maxNetworks = 128
 	maxSelector = 255 // bytes of a service or a tag
 
 	// poolTime is the longest wait for the regions' machines. The pool is then incomplete.
@@ -68,8 +70,8 @@ func (s *Service) lookup(ctx context.Context, req *routerv1.LookupRequest) (*rou
 // failover list, so that the removal of a region breaks no client.
 func (s *Service) checkProxy(req *routerv1.LookupRequest) error {
 	if req.GetHome() == "" {
-		if req.GetFailover() != nil || req.GetService() != "" || req.GetTag() != "" || req.GetOneHost() {
-			return status.Error(codes.InvalidArgument, "failover, service, tag and one_host describe a proxy: set its home too")
+		if req.GetFailover() != nil || req.GetService() != "" || req.GetTag() != "" || req.GetOneHost() || len(req.GetPrivateNetworks()) > 0 {
+			return status.Error(codes.InvalidArgument, "failover, service, tag, one_host and private_networks describe a proxy: set its home too")
 		}
 		return nil
 	}
@@ -82,6 +84,12 @@ func (s *Service) checkProxy(req *routerv1.LookupRequest) error {
 	}
 	if err := home.CheckFailover(req.GetHome(), failover); err != nil {
 		return status.Errorf(codes.InvalidArgument, "failover: %v", err)
+	}
+	if n := len(req.GetPrivateNetworks()); n > maxNetworks {
+		return status.Errorf(codes.InvalidArgument, "private_networks has %d ranges, over the limit of %d", n, maxNetworks)
+	}
+	if _, err := endpoint.ParseNetworks(req.GetPrivateNetworks()); err != nil {
+		return status.Errorf(codes.InvalidArgument, "private_networks: %v", err)
 	}
 	for _, text := range []string{req.GetService(), req.GetTag()} {
 		if len(text) > maxSelector || !utf8.ValidString(text) {

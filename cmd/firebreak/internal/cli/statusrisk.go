@@ -51,7 +51,7 @@ func pointToRisks(p *printer, all []risk.Risk) {
 const risksJSON = `
 With --risks, only:
 risks | one object for each risk:
-  kind | ca-expires, ca-key-on-host, single-operator, single-global, single-router, no-checkpoints, local-checkpoints, edge-without-home, closed-path or clear-text
+  kind | ca-expires, ca-key-on-host, single-operator, single-global, single-router, no-checkpoints, local-checkpoints, edge-without-home or closed-path
   where, cost, remedy |
   commands | the remedy's shell commands, if any; words in capitals are placeholders
 unchecked | what the command cannot see, and why

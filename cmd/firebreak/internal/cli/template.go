@@ -55,6 +55,8 @@ missing, and with 5 if no process answers.`,
 	flags.StringVar(&job.Home, "home", "", "region of this proxy; without one, a bad deploy in any region fails requests here")
 	flags.StringSliceVar(&job.Failover, "failover", nil,
 		"regions, in order, for the traffic that the home cannot serve; '[]' for none (default all)")
+	flags.StringSliceVar(&job.Networks, "private-networks", nil,
+		"with --home: public CIDR ranges to which the proxy may send plain HTTP in other regions")
 	flags.StringVar(&job.Locality, "locality", "", "list machines first if their region has this locality (a label shared by nearby regions)")
 	flags.BoolVar(&job.Once, "once", false, "render once and exit")
 	flags.BoolVar(&job.Partial, "partial", false,

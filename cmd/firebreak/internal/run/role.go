@@ -122,7 +122,7 @@ func openEdge(f *config.Edge, s process) (role, error) {
 	dns, _ := netip.ParseAddrPort(f.DNS.Listen) // the zero value if the key is empty
 	return edge.New(edge.Config{
 		Identity: s.identity, Routers: f.Routers, LearnedRouters: s.learned().routers, HomeNodes: s.learned().seeds.Or(nil).Current(),
-		Home: s.homeOf(f), Failover: f.FailoverList(), ProbeMachines: f.AlwaysProbes(), NoProbes: f.NeverProbes(),
+		Home: s.homeOf(f), Failover: f.FailoverList(), PrivateNetworks: f.Networks(), ProbeMachines: f.AlwaysProbes(), NoProbes: f.NeverProbes(),
 		Locality: f.Locality, Data: f.Data, Apps: f.Apps, Partial: f.Partial, ShortLived: f.ShortLived,
 		Proxy: backend.Proxy(f.Proxy), Templates: templates, Socket: f.Socket, Admin: f.Admin,
 		Metrics: f.Metrics.Listen, MetricsAdvertise: f.Metrics.Advertise,

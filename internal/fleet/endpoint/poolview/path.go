@@ -6,11 +6,13 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// ClosedPath says that an edge has not connected to a healthy machine of a region for 30 s.
+// ClosedPath says that an edge has not connected to a healthy machine of a region for 30 s, or that it
+// refuses the address of a machine there.
 type ClosedPath struct {
 	Region  string `json:"region"`
 	App     string `json:"app"`
@@ -18,20 +20,23 @@ type ClosedPath struct {
 	Address string `json:"address"` // IP address and port of the last attempt
 	Refused bool   `json:"refused"` // that attempt was refused; otherwise it got no answer
 
-	HostAnswers bool `json:"host_answers,omitempty"` // another port of that host is open, so only this machine is at fault
+	HostAnswers bool           `json:"host_answers,omitempty"` // another port of that host is open, so only this machine is at fault
+	Cause       endpoint.Cause `json:"cause,omitempty"`        // why the edge refuses the address; empty if it has tried it
 }
 
 // ClosedPathsOf returns the closed paths in an edge's report, which may be nil.
 func ClosedPathsOf(report *routerv1.EdgeReport) (out []ClosedPath) {
 	for _, p := range report.GetClosedPaths() {
-		out = append(out, ClosedPath{p.GetRegion(), p.GetApp(), p.GetWorker(), p.GetAddress(), p.GetRefused(), p.GetHostAnswers()})
+		out = append(out, ClosedPath{p.GetRegion(), p.GetApp(), p.GetWorker(), p.GetAddress(), p.GetRefused(), p.GetHostAnswers(), endpoint.Cause(p.GetCause())})
 	}
 	return out
 }
 
 // Proto returns the path as a report has it.
 func (p ClosedPath) Proto() *routerv1.ClosedPath {
-	return &routerv1.ClosedPath{Region: p.Region, App: p.App, Worker: p.Worker, Address: p.Address, Refused: p.Refused, HostAnswers: p.HostAnswers}
+	return &routerv1.ClosedPath{
+		Region: p.Region, App: p.App, Worker: p.Worker, Address: p.Address, Refused: p.Refused, HostAnswers: p.HostAnswers, Cause: string(p.Cause),
+	}
 }
 
 // EdgePaths has the closed paths of one edge.
@@ -48,7 +53,7 @@ type PathWarning struct {
 	Region string
 	App    string // empty if the fault is the path's
 
-	paths []ClosedPath // of each edge; either all have been refused, or none
+	paths []ClosedPath // of each edge; all have the same Refused and Cause
 }
 
 // PathWarnings returns the warnings about closed paths, sorted by home and region.
@@ -56,11 +61,12 @@ func PathWarnings(edges []EdgePaths) (all []PathWarning) {
 	type key struct {
 		home, region, app string
 		refused           bool
+		cause             endpoint.Cause
 	}
 	places := map[key]int{}
 	for _, e := range edges {
 		for _, path := range e.Closed {
-			k := key{home: e.Home, region: path.Region, refused: path.Refused}
+			k := key{home: e.Home, region: path.Region, refused: path.Refused, cause: path.Cause}
 			if path.HostAnswers {
 				k.app = path.App
 			}
@@ -89,6 +95,10 @@ func (w PathWarning) Warning() alarm.Alarm {
 		t.ID += ":" + w.App
 		t.Title = fmt.Sprintf("%s: a machine of app %s in region %s accepts no connections", t.Heading(), w.App, w.Region)
 	}
+	if cause := w.paths[0].Cause; cause != "" {
+		t.ID += ":" + string(cause)
+		t.Title = fmt.Sprintf("%s: %s will not use an address in region %s", t.Heading(), edgeNames(w.Edges), w.Region)
+	}
 	return t
 }
 
@@ -101,17 +111,23 @@ func (w PathWarning) Fault() string {
 	if w.Home != "" {
 		who += " in " + w.Home
 	}
+	where := fmt.Sprintf("%s in %s at %s (app %s)", w.list(hostOf), w.Region,
+		w.list(func(p ClosedPath) string { return p.Address }), w.list(func(p ClosedPath) string { return p.App }))
+	if cause := w.paths[0].Cause; cause != "" {
+		return fmt.Sprintf("%s will send nothing to %s, not even in a failover, because %s", who, where, refusalReasons[cause])
+	}
 	outcome := "have had no answer"
 	if w.paths[0].Refused {
 		outcome = "have been refused"
 	}
-	return fmt.Sprintf("%s cannot reach %s in %s at %s (app %s): connections %s for 30 s, so requests that go there fail",
-		who, w.list(hostOf), w.Region, w.list(func(p ClosedPath) string { return p.Address }),
-		w.list(func(p ClosedPath) string { return p.App }), outcome)
+	return fmt.Sprintf("%s cannot reach %s: connections %s for 30 s, so requests that go there fail", who, where, outcome)
 }
 
 // Remedy says how to end the warning, without a final period.
 func (w PathWarning) Remedy() string {
+	if w.paths[0].Cause != "" {
+		return w.refusalRemedy() + w.failoverRemedy()
+	}
 	if w.App != "" {
 		return "Other ports of that host answer. Make the app listen on the port that it publishes, and not only on loopback. " +
 			"If it does, open that port to the edges in the host's firewall"
@@ -123,11 +139,16 @@ func (w PathWarning) Remedy() string {
 	if w.paths[0].Refused {
 		text += ". If no firewall refuses them, the app may not listen at that address: bind or publish its port there"
 	}
-	if w.Home != "" && w.Home != w.Region {
-		text += fmt.Sprintf(". To keep an edge's traffic out of %s instead, list only other regions under 'failover' in edge.toml, "+
-			"and restart the edge", w.Region)
+	return text + w.failoverRemedy() + ". If the proxy has a way there that its edge lacks, set probe_machines = false in edge.toml"
+}
+
+// failoverRemedy returns a further sentence for Remedy, or "" if no failover list can leave out the region.
+func (w PathWarning) failoverRemedy() string {
+	if w.Home == "" || w.Home == w.Region {
+		return ""
 	}
-	return text + ". If the proxy has a way there that its edge lacks, set probe_machines = false in edge.toml"
+	return fmt.Sprintf(". To keep an edge's traffic out of %s instead, list only other regions under 'failover' in edge.toml, "+
+		"and restart the edge", w.Region)
 }
 
 // list names the different values of one field of the paths.

@@ -93,8 +93,10 @@ func Of(q Query, machines []endpoint.Machine) Pool {
 			Because: q.machineReason(m, i < len(chosen), p.Regions[at]), Finding: m.Probed.Name(),
 		})
 	}
+	p.Warnings = q.refusalWarnings(others)
 	if len(all) > 0 {
-		p.noteClosedPaths(q.ClosedPaths, all[0].GetApp())
+		tried := slices.DeleteFunc(slices.Clone(q.ClosedPaths), func(path ClosedPath) bool { return path.Cause != "" }) // a refusal may be of another app
+		p.noteClosedPaths(tried, all[0].GetApp())
 	}
 	if cutOff {
 		p.Warnings = append(p.Warnings, cutOffWarning([]string{q.Edge}))
@@ -140,8 +142,8 @@ func (q Query) whyBarred(m endpoint.Machine) string {
 		return "the region is home-only"
 	case !q.Place.MayUse(m.Region, trait.HomeOnly(m.GetMetadata())):
 		return "it is home-only"
-	case len(q.Place.Reachable(&e)) == 0:
-		return "a loopback address is served only on its own host"
+	case q.refusal(m).Cause != "":
+		return refusalReasons[q.refusal(m).Cause]
 	case q.isOfOtherHosts(m):
 		return "the labels name only other hosts"
 	}

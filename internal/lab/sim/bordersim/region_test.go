@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -72,7 +73,7 @@ func (w write) nodeRow(at follow.Positions) core.NodeRow {
 		return row
 	}
 	row.Machine = &regionv1.Machine{
-		Worker: string(w.row.Worker), Id: string(w.row.ID), App: w.row.App, Addresses: []string{"10.0.0.1"},
+		Worker: string(w.row.Worker), Id: string(w.row.ID), App: w.row.App, Addresses: []string{"10.0." + strings.TrimPrefix(w.row.Region, "r") + ".1"},
 		Services: []*regionv1.Service{{Name: "http", Protocol: "tcp", Port: w.port}}, Metadata: fmt.Sprintf(`{"content":%d}`, w.number),
 		State: regionv1.MachineState_MACHINE_STATE_STARTED, Epoch: 1, Current: true, Routable: !w.asleep,
 	}

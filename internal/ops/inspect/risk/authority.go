@@ -22,8 +22,7 @@ type Authority struct {
 	BareKey bool      // that file lacks the certificate
 }
 
-// Observe adds to a survey what this host knows about the CA, and what the regions say about their
-// machines' addresses.
+// Observe adds to a survey what this host knows about the CA, and who the operators are.
 func Observe(ctx context.Context, c *client.Client, s statussurvey.Survey) Facts {
 	f := Facts{Now: time.Now(), Processes: s.Processes, Partial: c.HasNode()}
 	if caller, _ := c.Identity(); caller != nil && caller.Authority() != nil { // a socket needs no certificate
@@ -31,7 +30,6 @@ func Observe(ctx context.Context, c *client.Client, s statussurvey.Survey) Facts
 	}
 	if !f.Partial {
 		f.Operators = askOperators(ctx, c, f)
-		f.Public = askPublicApps(ctx, c, s.Processes)
 	}
 	return f
 }

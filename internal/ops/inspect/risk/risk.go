@@ -28,7 +28,6 @@ const (
 	LocalCheckpoints Kind = "local-checkpoints"
 	NoHome           Kind = "edge-without-home"
 	ClosedPath       Kind = "closed-path"
-	ClearText        Kind = "clear-text"
 )
 
 // Risk is one possible loss.
@@ -53,8 +52,6 @@ type Facts struct {
 	Partial   bool       // only one node was asked
 	Authority *Authority // nil without a certificate
 	Operators []string   // with valid certificates, as far as the global nodes have seen them; empty if unknown
-
-	Public map[string]PublicApps // by region; only of those that another region's edge may use
 }
 
 // Assess returns the risks of a fleet.
@@ -79,7 +76,6 @@ func Assess(f Facts) Report {
 	}
 	r.assessEdges(f.Processes)
 	r.assessPaths(f.Processes)
-	r.assessClearText(f)
 	return r
 }
 
@@ -179,7 +175,8 @@ func (r *Report) assessEdges(all []statussurvey.Process) {
 		r.skip("the home of the edges that are down or have not reported it: %s", alarm.Abbreviate(unknown))
 	}
 	if len(homeless) > 0 {
-		r.add(NoHome, homeless, "Losing the routers stops all updates to the proxy, and a bad deploy in any region can fail its requests.",
+		r.add(NoHome, homeless, "Losing the routers stops all updates to the proxy, and a bad deploy in any region can fail its requests. "+
+			"The proxy also sends plain HTTP to public addresses in all regions.",
 			home.Remedy+".")
 	}
 }

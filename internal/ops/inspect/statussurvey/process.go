@@ -129,7 +129,6 @@ type Region struct {
 	Apps     uint64         `json:"apps"`
 	Gateways []string       `json:"gateways"`
 	Coverage coverage.Entry `json:"coverage"`
-	HomeOnly bool           `json:"-"` // only routers report it
 }
 
 // Behind returns how many changesets the node lacks, as far as known.

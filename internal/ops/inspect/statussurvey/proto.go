@@ -112,7 +112,7 @@ func (p *Process) fillRouter(r *routerpb.StatusResponse) {
 	p.Alarms, p.CertificateEnds = append(p.Alarms, r.GetAlarms()...), r.GetCertificateEndsUnixMs()
 	for _, i := range r.GetRegions() {
 		p.Regions = append(p.Regions, Region{
-			i.GetRegion(), i.GetLocality(), i.GetApps(), i.GetGateways(), coverage.EntryOf(i.GetCoverage()), i.GetHomeOnly(),
+			i.GetRegion(), i.GetLocality(), i.GetApps(), i.GetGateways(), coverage.EntryOf(i.GetCoverage()),
 		})
 	}
 }
@@ -128,6 +128,6 @@ func (p *Process) fillRegions(regions []*globalpb.RegionInfo) {
 		case c.AgeMS > coverage.MaxAge.Milliseconds():
 			c.State = "stale"
 		}
-		p.Regions = append(p.Regions, Region{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c, false})
+		p.Regions = append(p.Regions, Region{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c})
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -36,6 +37,7 @@ type Job struct {
 	Check     string   // shell command that fails for a bad file; empty for none
 	Home      string   // as in catalog.Config
 	Failover  []string // as in catalog.Config
+	Networks  []string // CIDR ranges, for catalog.Config.PrivateNetworks
 	Locality  string   // its machines come first; empty for none
 	Once      bool     // render one time, and return
 	Partial   bool     // render although a region is silent
@@ -65,6 +67,9 @@ func (j Job) config() (cfg template.Config, all template.Needs, err error) {
 	}
 	if err := home.CheckFailover(j.Home, j.Failover); err != nil {
 		errs = append(errs, fmt.Errorf("--failover: %w", err))
+	}
+	if _, err := endpoint.ParseNetworks(j.Networks); err != nil {
+		errs = append(errs, fmt.Errorf("--private-networks: %w", err))
 	}
 	if j.Locality != "" {
 		errs = append(errs, fleet.CheckLocality(j.Locality))
@@ -175,7 +180,8 @@ func (j Job) catalog(c *client.Client, cfg template.Config, alive func(context.C
 		OnHang:   func() {}, // the proxy is another process
 		NoProbes: true,      // the command may run far from it
 	}
-	if !j.Once { // the error of one rendering says why no router answers
+	own.PrivateNetworks, _ = endpoint.ParseNetworks(j.Networks) // config has checked them
+	if !j.Once {                                                // the error of one rendering says why no router answers
 		own.Logger = cfg.Logger
 	}
 	for _, r := range routers {

@@ -26,6 +26,11 @@ func checkRestart(ctx context.Context, f *config.Edge) (notes []string, err erro
 		directories := backend.Proxy{Certificates: f.Proxy.Certificates, Settings: f.Proxy.Settings}
 		errs = append(errs, template.CheckRestart(directories, specs))
 	}
+	if isOwnHost(f) && !f.CertificateOnly {
+		unchecked, err := checkPaths(f)
+		notes = append(notes, unchecked...)
+		errs = append(errs, err)
+	}
 	return notes, errors.Join(errs...)
 }
 

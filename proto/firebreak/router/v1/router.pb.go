@@ -88,12 +88,13 @@ type LookupRequest struct {
 	// The region of a proxy; it asks for LookupResponse.pool. An unknown region is NOT_FOUND.
 	Home string `protobuf:"bytes,2,opt,name=home,proto3" json:"home,omitempty"`
 	// The other fields need a home.
-	Failover      *Regions `protobuf:"bytes,3,opt,name=failover,proto3" json:"failover,omitempty"`               // the only other regions that the proxy uses, in order; absent means all
-	Service       string   `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`                 // NAME or NAME/udp; empty means http
-	Tag           string   `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`                         // only machines with this tag; empty for all
-	OneHost       bool     `protobuf:"varint,6,opt,name=one_host,json=oneHost,proto3" json:"one_host,omitempty"` // the proxy and the whole fleet run on one host, so loopback addresses count
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Failover        *Regions `protobuf:"bytes,3,opt,name=failover,proto3" json:"failover,omitempty"`                                      // the only other regions that the proxy uses, in order; absent means all
+	Service         string   `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`                                        // NAME or NAME/udp; empty means http
+	Tag             string   `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`                                                // only machines with this tag; empty for all
+	OneHost         bool     `protobuf:"varint,6,opt,name=one_host,json=oneHost,proto3" json:"one_host,omitempty"`                        // the proxy and the whole fleet run on one host, so loopback addresses count
+	PrivateNetworks []string `protobuf:"bytes,7,rep,name=private_networks,json=privateNetworks,proto3" json:"private_networks,omitempty"` // public CIDR ranges to which the proxy may send plain HTTP in other regions
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *LookupRequest) Reset() {
@@ -166,6 +167,13 @@ func (x *LookupRequest) GetOneHost() bool {
 		return x.OneHost
 	}
 	return false
+}
+
+func (x *LookupRequest) GetPrivateNetworks() []string {
+	if x != nil {
+		return x.PrivateNetworks
+	}
+	return nil
 }
 
 type LookupResponse struct {
@@ -1563,7 +1571,7 @@ type EdgeReport struct {
 	ExposedCount      uint32          `protobuf:"varint,22,opt,name=exposed_count,json=exposedCount,proto3" json:"exposed_count,omitempty"`                  // of all such apps
 	ProbeFindings     []*ProbeFinding `protobuf:"bytes,23,rep,name=probe_findings,json=probeFindings,proto3" json:"probe_findings,omitempty"`                // at most 200, the home's first
 	ProbeFindingCount uint32          `protobuf:"varint,24,opt,name=probe_finding_count,json=probeFindingCount,proto3" json:"probe_finding_count,omitempty"` // of all findings
-	ClosedPaths       []*ClosedPath   `protobuf:"bytes,25,rep,name=closed_paths,json=closedPaths,proto3" json:"closed_paths,omitempty"`                      // sorted by region
+	ClosedPaths       []*ClosedPath   `protobuf:"bytes,25,rep,name=closed_paths,json=closedPaths,proto3" json:"closed_paths,omitempty"`                      // at most one for each region and cause
 	Requests          *Requests       `protobuf:"bytes,26,opt,name=requests,proto3" json:"requests,omitempty"`                                               // absent if the proxy does not count them
 	OpenRegions       []string        `protobuf:"bytes,27,rep,name=open_regions,json=openRegions,proto3" json:"open_regions,omitempty"`                      // its probes have found open ports there, and are not all failing; sorted, at most 100
 	LaterOrders       []*RegionInfo   `protobuf:"bytes,50,rep,name=later_orders,json=laterOrders,proto3" json:"later_orders,omitempty"`                      // the proxy's orders about the regions for which its router has sent an earlier one; at most 64
@@ -1930,7 +1938,7 @@ func (x *ProbeFinding) GetFinding() string {
 }
 
 // ClosedPath says that a proxy's host has not connected to a routed port of a region for 30 s,
-// although the machines that it tried are confirmed and healthy.
+// although the machines that it tried are confirmed and healthy. With a cause, the proxy refuses to try.
 type ClosedPath struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
@@ -1939,6 +1947,7 @@ type ClosedPath struct {
 	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`                             // IP address and port of the last attempt
 	Refused       bool                   `protobuf:"varint,5,opt,name=refused,proto3" json:"refused,omitempty"`                            // that attempt was refused; otherwise it got no answer
 	HostAnswers   bool                   `protobuf:"varint,6,opt,name=host_answers,json=hostAnswers,proto3" json:"host_answers,omitempty"` // another port of that host is open, so only this machine is at fault
+	Cause         string                 `protobuf:"bytes,7,opt,name=cause,proto3" json:"cause,omitempty"`                                 // why the proxy refuses the address: clear-text or home-address; empty if it has tried it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2015,16 +2024,25 @@ func (x *ClosedPath) GetHostAnswers() bool {
 	return false
 }
 
+func (x *ClosedPath) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
 // Place is where a proxy runs. It decides the proxy's pools: docs/reference/endpoints.md.
 type Place struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Home          string                 `protobuf:"bytes,1,opt,name=home,proto3" json:"home,omitempty"`         // empty for none
-	Failover      *Regions               `protobuf:"bytes,2,opt,name=failover,proto3" json:"failover,omitempty"` // absent means all regions
-	Locality      string                 `protobuf:"bytes,3,opt,name=locality,proto3" json:"locality,omitempty"`
-	Hosts         []string               `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"`                     // names of the proxy's host
-	OneHost       bool                   `protobuf:"varint,5,opt,name=one_host,json=oneHost,proto3" json:"one_host,omitempty"` // the whole fleet runs on that host
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Home            string                 `protobuf:"bytes,1,opt,name=home,proto3" json:"home,omitempty"`         // empty for none
+	Failover        *Regions               `protobuf:"bytes,2,opt,name=failover,proto3" json:"failover,omitempty"` // absent means all regions
+	Locality        string                 `protobuf:"bytes,3,opt,name=locality,proto3" json:"locality,omitempty"`
+	Hosts           []string               `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"`                                            // names of the proxy's host
+	OneHost         bool                   `protobuf:"varint,5,opt,name=one_host,json=oneHost,proto3" json:"one_host,omitempty"`                        // the whole fleet runs on that host
+	PrivateNetworks []string               `protobuf:"bytes,6,rep,name=private_networks,json=privateNetworks,proto3" json:"private_networks,omitempty"` // public CIDR ranges that its operator has declared private
+	HomeAddresses   []string               `protobuf:"bytes,7,rep,name=home_addresses,json=homeAddresses,proto3" json:"home_addresses,omitempty"`       // IP addresses of its home at which it refuses a foreign machine; at most 128
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Place) Reset() {
@@ -2090,6 +2108,20 @@ func (x *Place) GetOneHost() bool {
 		return x.OneHost
 	}
 	return false
+}
+
+func (x *Place) GetPrivateNetworks() []string {
+	if x != nil {
+		return x.PrivateNetworks
+	}
+	return nil
+}
+
+func (x *Place) GetHomeAddresses() []string {
+	if x != nil {
+		return x.HomeAddresses
+	}
+	return nil
 }
 
 // Spill says that a proxy sends traffic to other regions, although the app has machines in its home.
@@ -5820,14 +5852,15 @@ var File_firebreak_router_v1_router_proto protoreflect.FileDescriptor
 
 const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\n" +
-	" firebreak/router/v1/router.proto\x12\x13firebreak.router.v1\x1a\"firebreak/cluster/v1/cluster.proto\x1a&firebreak/directory/v1/directory.proto\x1a\x1cfirebreak/pool/v1/pool.proto\x1a firebreak/region/v1/region.proto\"\xb6\x01\n" +
+	" firebreak/router/v1/router.proto\x12\x13firebreak.router.v1\x1a\"firebreak/cluster/v1/cluster.proto\x1a&firebreak/directory/v1/directory.proto\x1a\x1cfirebreak/pool/v1/pool.proto\x1a firebreak/region/v1/region.proto\"\xe1\x01\n" +
 	"\rLookupRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04home\x18\x02 \x01(\tR\x04home\x128\n" +
 	"\bfailover\x18\x03 \x01(\v2\x1c.firebreak.router.v1.RegionsR\bfailover\x12\x18\n" +
 	"\aservice\x18\x04 \x01(\tR\aservice\x12\x10\n" +
 	"\x03tag\x18\x05 \x01(\tR\x03tag\x12\x19\n" +
-	"\bone_host\x18\x06 \x01(\bR\aoneHost\"\xf5\x01\n" +
+	"\bone_host\x18\x06 \x01(\bR\aoneHost\x12)\n" +
+	"\x10private_networks\x18\a \x03(\tR\x0fprivateNetworks\"\xf5\x01\n" +
 	"\x0eLookupResponse\x124\n" +
 	"\aregions\x18\x01 \x03(\v2\x1a.firebreak.router.v1.FoundR\aregions\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12:\n" +
@@ -5977,7 +6010,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
 	"\amachine\x18\x03 \x01(\tR\amachine\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x18\n" +
-	"\afinding\x18\x05 \x01(\tR\afinding\"\xa5\x01\n" +
+	"\afinding\x18\x05 \x01(\tR\afinding\"\xbb\x01\n" +
 	"\n" +
 	"ClosedPath\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x10\n" +
@@ -5985,13 +6018,16 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06worker\x18\x03 \x01(\tR\x06worker\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x18\n" +
 	"\arefused\x18\x05 \x01(\bR\arefused\x12!\n" +
-	"\fhost_answers\x18\x06 \x01(\bR\vhostAnswers\"\xa2\x01\n" +
+	"\fhost_answers\x18\x06 \x01(\bR\vhostAnswers\x12\x14\n" +
+	"\x05cause\x18\a \x01(\tR\x05cause\"\xf4\x01\n" +
 	"\x05Place\x12\x12\n" +
 	"\x04home\x18\x01 \x01(\tR\x04home\x128\n" +
 	"\bfailover\x18\x02 \x01(\v2\x1c.firebreak.router.v1.RegionsR\bfailover\x12\x1a\n" +
 	"\blocality\x18\x03 \x01(\tR\blocality\x12\x14\n" +
 	"\x05hosts\x18\x04 \x03(\tR\x05hosts\x12\x19\n" +
-	"\bone_host\x18\x05 \x01(\bR\aoneHost\"\xb2\x01\n" +
+	"\bone_host\x18\x05 \x01(\bR\aoneHost\x12)\n" +
+	"\x10private_networks\x18\x06 \x03(\tR\x0fprivateNetworks\x12%\n" +
+	"\x0ehome_addresses\x18\a \x03(\tR\rhomeAddresses\"\xb2\x01\n" +
 	"\x05Spill\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x18\n" +
 	"\apercent\x18\x02 \x01(\rR\apercent\x12\x1c\n" +

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -39,6 +40,8 @@ type learned struct {
 	FromRouter []string `json:"from_router"`
 	FromNode   []string `json:"from_node"`
 	Members    []string `json:"members,omitempty"` // nodes that were alive, the latest first
+
+	Hosts []netip.Addr `json:"hosts,omitempty"` // see Book.Hosts
 }
 
 // OpenBook returns the seeds together with the addresses that are saved in dir, which may be empty.
@@ -74,7 +77,7 @@ func (b *Book) encode(bool) []byte {
 	if b.file.Path == "" || len(b.learned.FromRouter)+len(b.learned.FromNode)+len(b.learned.Members) == 0 {
 		return nil
 	}
-	data, _ := json.Marshal(b.learned) // it has only strings
+	data, _ := json.Marshal(b.learned) // it has only strings and addresses
 	return append(data, '\n')
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -11,11 +12,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
 const (
 	membersEvery = 5 * time.Second // between two requests for a node's members, at least, and the limit of each
 	maxMembers   = 8               // the gateways, and the standbys that would replace them all
+	maxHosts     = 20_000          // they fit into the Book's file
 )
 
 // learnMembers asks the node of l for its live peers whenever workersChanged receives, until ctx ends.
@@ -34,6 +37,8 @@ func (w *Watcher) learnMembers(ctx context.Context, l *link, workersChanged chan
 			wakeup.Send(workersChanged)
 		} else {
 			w.Book.addMembers(liveAddresses(l.address, s.GetMembers()))
+			w.Book.setHosts(hostsOf(s))
+			w.emit(ctx, core.NodeEvent{Kind: core.NodeHosts, Hosts: w.Book.Hosts()})
 		}
 		_ = backoff.Wait(ctx, membersEvery+rand.N(membersEvery)) // the next round notices the end of ctx
 	}
@@ -55,6 +60,36 @@ func liveAddresses(address string, members []*regionv1.Member) []string {
 		}
 	}
 	return slices.Concat([]string{address}, gateways, others)
+}
+
+// hostsOf returns the IP addresses of a node and of its members, sorted. A dead host counts until
+// it is removed or expires: the network still leads there.
+func hostsOf(s *regionv1.StatusResponse) (hosts []netip.Addr) {
+	for _, m := range append(s.GetMembers(), &regionv1.Member{Address: s.GetGrpc()}) {
+		if socket, err := netip.ParseAddrPort(m.GetAddress()); err == nil && m.GetState() != "expired" {
+			hosts = append(hosts, socket.Addr().Unmap())
+		}
+	}
+	slices.SortFunc(hosts, netip.Addr.Compare)
+	hosts = slices.Compact(hosts)
+	return hosts[:min(len(hosts), maxHosts)]
+}
+
+// Hosts returns the IP addresses of the home's hosts, as a node has last named them. Do not modify them.
+func (b *Book) Hosts() []netip.Addr {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.learned.Hosts
+}
+
+func (b *Book) setHosts(hosts []netip.Addr) {
+	b.mu.Lock()
+	changed := !slices.Equal(b.learned.Hosts, hosts)
+	b.learned.Hosts = hosts
+	b.mu.Unlock()
+	if changed {
+		wakeup.Send(b.unsaved)
+	}
 }
 
 // addMembers puts the addresses of live nodes before those known so far. It keeps those while there is

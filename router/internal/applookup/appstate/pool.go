@@ -13,7 +13,9 @@ import (
 // Pool returns the pool that the proxy of a lookup makes of the app. regions has all regions of the fleet.
 func (s *State) Pool(req *routerv1.LookupRequest, regions []*routerv1.RegionInfo) *poolv1.Pool {
 	q := poolview.Query{Service: req.GetService(), Tag: req.GetTag()}
-	q.Place = endpoint.PlaceOf(&routerv1.Place{Home: req.GetHome(), Failover: req.GetFailover(), OneHost: req.GetOneHost()})
+	q.Place = endpoint.PlaceOf(&routerv1.Place{
+		Home: req.GetHome(), Failover: req.GetFailover(), OneHost: req.GetOneHost(), PrivateNetworks: req.GetPrivateNetworks(),
+	})
 	for _, r := range regions {
 		if r.GetRegion() == req.GetHome() {
 			q.Place.Locality = r.GetLocality()

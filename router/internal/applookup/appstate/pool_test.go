@@ -38,7 +38,7 @@ func started(region, address string) *routerv1.WatchResponse {
 }
 
 func asleep(region string) *routerv1.WatchResponse {
-	resp := started(region, "192.0.2.9")
+	resp := started(region, "10.0.0.9")
 	m := resp.GetMachine()
 	m.State = regionv1.MachineState_MACHINE_STATE_STOPPING
 	m.Routable = false
@@ -70,8 +70,8 @@ func describe(pool *poolv1.Pool) string {
 // The proxy's home is iad, and it prefers ams to nrt, because ams has the home's locality.
 func TestPool(t *testing.T) {
 	type messages = []*routerv1.WatchResponse
-	ams, nrt := started("ams", "192.0.2.1"), started("nrt", "192.0.2.2")
-	private := started("ams", "192.0.2.3")
+	ams, nrt := started("ams", "10.0.0.1"), started("nrt", "10.0.0.2")
+	private := started("ams", "10.0.0.3")
 	private.GetMachine().Metadata = `{"firebreak":{"home_only":true}}`
 	for name, tc := range map[string]struct {
 		messages                  messages

@@ -54,17 +54,6 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	edge.Stop("edge")
 	edge.setUp(f.printed(f.shell(strings.Replace(create, "REGION", "iad", 1)), "join")...)
 	f.awaitRisks()
-
-	// This edge does not probe, so nothing connects to the public address.
-	abroad := f.addRegion("fra", 1)[0]
-	publish := []string{"machine", "publish", "m-1", "--app", "shop", "--port", "8080", "--route", "shop.example.com", "--socket", abroad.Socket()}
-	f.Operator.Run(t, append(publish, "--address", "192.0.2.1")...)
-	plain := f.awaitRisks(risk.LocalCheckpoints, risk.ClearText)[risk.ClearText]
-	if !slices.Equal(plain.Where, []string{edge.Name}) || !strings.Contains(plain.Cost, "shop at 192.0.2.1") {
-		t.Errorf("want the edge, the app and its address: %+v", plain)
-	}
-	f.Operator.Run(t, append(publish, "--address", "100.64.0.1")...)
-	f.awaitRisks(risk.LocalCheckpoints)
 }
 
 // addOperator follows the remedy for a single operator, on a machine with contexts of its own.

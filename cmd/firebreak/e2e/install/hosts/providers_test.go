@@ -26,7 +26,7 @@ func TestTheGuideToTwoProvidersEncryptsAFailover(t *testing.T) {
 		t.Error(err)
 	}
 	p.paste(p.first, p.guide.reload)
-	p.awaitNoNetworkRisk()
+	p.awaitNoClosedPath()
 	p.failOver(false)
 	p.awaitOutput(p.first, p.guide.explain)
 
@@ -43,9 +43,12 @@ func TestTwoProvidersWithoutATunnelAreToldAndCanMoveToOne(t *testing.T) {
 	out := p.start(" --address wg0", "")
 	find(t, out, "(using the address "+p.first.IP+` \(eth0\), because the default route uses it.*is a public address)`)
 	find(t, out, "(using the address "+p.fra.IP+` \(eth0\), because this host reaches the global node)`)
-	p.await(p.first, p.guide.risks, "clear-text", "shop at "+p.fra.IP)
-	p.await(p.first, "firebreak status 2>&1", "edge a1 in iad cannot reach b1 in fra")
-	t.Log(run(t, p.first, p.guide.risks))
+	p.await(p.first, p.guide.status+" 2>&1", "edge a1 in iad will send nothing to b1 in fra at "+p.fra.IP, "plain HTTP to a public address")
+
+	for _, edge := range []*hosttest.Host{p.first, p.fra.Host} { // a false declaration
+		run(t, edge, `sed -i '1i private_networks = ["0.0.0.0/0"]' /etc/firebreak/edge.toml && systemctl restart firebreak-edge`)
+	}
+	p.await(p.first, p.guide.status+" 2>&1", "edge a1 in iad cannot reach b1 in fra")
 
 	p.backbone.admit(fleetPorts + ",32768:60999")
 	p.failOver(true) // so the capture does see a cookie if there is one
@@ -56,7 +59,7 @@ func TestTwoProvidersWithoutATunnelAreToldAndCanMoveToOne(t *testing.T) {
 		t.Log(p.paste(h, p.guide.move+" 2>&1"))
 	}
 	p.backbone.admit(webPorts)
-	p.awaitNoNetworkRisk()
+	p.awaitNoClosedPath()
 	p.failOver(false)
 }
 
@@ -130,8 +133,8 @@ func (p *providers) pastePlaced(commands []placedCommand, fill ...string) (all s
 	return all
 }
 
-func (p *providers) awaitNoNetworkRisk() {
-	p.await(p.first, "risks=$("+p.guide.risks+`); echo "$risks"; ! grep -E 'clear-text|closed-path|encrypted' <<<"$risks"`)
+func (p *providers) awaitNoClosedPath() {
+	p.await(p.first, "status=$("+p.guide.status+` 2>&1); echo "$status"; ! grep 'Path closed' <<<"$status"`)
 }
 
 // awaitAnswers waits until both edges have a certificate, and the first serves the app from a region.

@@ -12,7 +12,7 @@ import (
 type providersGuide struct {
 	key, tunnel, reload string // for each host
 	fleet, run, stop    []placedCommand
-	curl, risks, move   string
+	curl, status, move  string
 	init, explain       transcript.Block
 }
 
@@ -38,7 +38,7 @@ func readProvidersGuide(t *testing.T) providersGuide {
 		run:     placedCommands(t, failover),
 		curl:    inline(t, failover, "curl"),
 		stop:    placedCommands(t, find(t, failover, "Once(.*)")),
-		risks:   inline(t, part("Check it before an outage"), "firebreak status"),
+		status:  inline(t, part("Check it before an outage"), "firebreak status"),
 		move:    block(t, part("Move a running fleet"), "sh"),
 	}
 }

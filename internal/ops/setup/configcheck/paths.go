@@ -1,0 +1,45 @@
+package configcheck
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+)
+
+// checkPaths returns the paths to other regions that the edge would refuse, whether or not it uses them at the
+// moment. It judges the machines that the edge has saved, so it needs no running process.
+func checkPaths(f *config.Edge) (notes []string, err error) {
+	source, err := identity.Load(f.TLS.Files())
+	if err != nil {
+		return nil, err
+	}
+	c := core.New(f.Locality)
+	c.Place = endpoint.Place{Home: cmp.Or(f.Home, source.Home().Region), Failover: f.FailoverList(), PrivateNetworks: f.Networks()}
+	saved, err := os.ReadFile(filepath.Join(f.Data, catalog.LastGood))
+	if err == nil {
+		_, err = c.Load(saved, f.Fleet, time.Now())
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return []string{fmt.Sprintf("the paths to other regions were not checked: %v", err)}, nil
+	}
+	c.Ready()
+	var report routerv1.EdgeReport
+	c.Describe(&report)
+	var errs []error
+	for _, w := range poolview.PathWarnings([]poolview.EdgePaths{{Edge: source.ID().Name, Home: c.Place.Home, Closed: poolview.ClosedPathsOf(&report)}}) {
+		errs = append(errs, errors.New("after the restart, "+w.Text()))
+	}
+	return nil, errors.Join(errs...)
+}
