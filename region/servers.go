@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/system/firewall"
 	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
 	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
@@ -54,7 +55,7 @@ func (n *Node) newAPI(rows *ledger.Ledger, reader *machinequery.Reader, waits *b
 		Barrier: waits, Reseeds: n.reseeder, Recovery: n.recovery, Tables: n.tableRestorer,
 		Coverage: n.readiness.Coverage, Describe: n.status.Status, Contact: n.expiry.ReportContact,
 		Daemons: n.daemons, Instruct: n.handovers.Instruct, AskForList: n.handovers.AskForList,
-		AppHistory: n.recorder.Record, Edges: edges,
+		AppHistory: n.recorder.Record, Edges: edges, Firewall: firewall.Beside(n.cfg.Socket),
 		Roster: &edgequery.Roster{Region: n.cfg.Region, Routers: n.cfg.LearnedRouters.Or(nil).Current, Dial: n.dialRouter},
 	}
 	service.Watches = &watch.Server{

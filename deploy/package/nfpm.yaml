@@ -37,7 +37,7 @@ rpm:
 
 overrides:
   deb:
-    recommends: [systemd, ca-certificates]
+    recommends: [systemd, ca-certificates, nftables]
   rpm:
     depends: [/bin/sh] # for the scripts
-    recommends: [ca-certificates]
+    recommends: [ca-certificates, nftables]

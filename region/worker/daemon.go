@@ -33,6 +33,10 @@ type Config struct {
 	// "acme/web-api" and "acme-web/api" on two hosts become one, and get each other's requests.
 	StrictNames bool
 
+	// Problems returns further problems of the host, which the daemon reports with its own. Call [Daemon.Changed]
+	// when they change. It must not block. Nil means none.
+	Problems func() []Problem
+
 	// Compare is the time between two full comparisons of the sources with the node's rows. They
 	// find lost events, and undo changes made by hand. Zero means 30s; negative means never.
 	Compare time.Duration

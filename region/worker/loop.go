@@ -293,6 +293,10 @@ func (l *loop) refresh(ctx context.Context) error {
 // publishStatus updates what Ready, Problems and the metrics show, and logs what is new.
 func (l *loop) publishStatus() {
 	now := &loopStatus{unready: cmp.Or(l.offline, l.failure), problems: l.host.problems(), notes: l.host.notes(), awaited: l.host.awaited()}
+	if l.cfg.Problems != nil {
+		now.problems = slices.Concat(l.cfg.Problems(), now.problems)
+		now.problems = now.problems[:min(len(now.problems), maxProblems)]
+	}
 	now.current = now.unready == nil && l.host.isCurrent() && (!l.host.hasBacklog() || l.status.Load().current)
 	was := l.status.Swap(now)
 	l.reported = l.reported && now.current == was.current && slices.Equal(now.notes, was.notes)

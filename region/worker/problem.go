@@ -32,6 +32,7 @@ const (
 	Missing     ProblemKind = "keeping machines that the source no longer lists"
 	Unsteady    ProblemKind = "machines keep changing, so their writes are delayed"
 	ReusedPorts ProblemKind = "machines have ports that other apps may have had"
+	PortsOpen   ProblemKind = "the ports of containers are not closed to strangers"
 )
 
 var problemKinds = map[ProblemKind]regionv1.ProblemKind{
@@ -41,6 +42,7 @@ var problemKinds = map[ProblemKind]regionv1.ProblemKind{
 	Missing:     regionv1.ProblemKind_PROBLEM_KIND_MISSING,
 	Unsteady:    regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY,
 	ReusedPorts: regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS,
+	PortsOpen:   regionv1.ProblemKind_PROBLEM_KIND_PORTS_OPEN,
 }
 
 // The limits of one report to the node.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,7 +30,8 @@ type Client struct {
 	joined   *joinDir             // nil without Config.JoinDir
 	wanted   *wanted
 	files    *files
-	reported chan struct{} // of size 1: report has changed
+	guarded  chan []netip.Addr // of size 1: the hosts to ask for admission
+	reported chan struct{}     // of size 1: report has changed
 
 	pauses atomic.Uint64      // rises when SetChecking changes the state; odd while Config.Alive tests nothing
 	paused chan struct{}      // of size 1: pauses has changed
@@ -79,7 +81,7 @@ func New(cfg Config) (*Client, error) {
 	c := &Client{
 		cfg: cfg, narrowed: narrowed, metrics: newMetrics(cfg.Metrics), table: newTable(), identity: source, joined: joined,
 		wanted: newWanted(), reported: make(chan struct{}, 1), paused: make(chan struct{}, 1), calls: make(chan func(*driver)),
-		core: core.New(cfg.Locality), staleSince: time.Now(),
+		core: core.New(cfg.Locality), staleSince: time.Now(), guarded: make(chan []netip.Addr, 1),
 	}
 	if source != nil {
 		c.revoked = revocation.Open(revocation.Config{Identity: source, Dir: cfg.Dir, Logger: cfg.Logger})
@@ -159,6 +161,7 @@ func (c *Client) install() {
 	rerouted := routes != c.table.routes.Load()
 	c.table.replace(ready, routes)
 	c.showHome()
+	c.showGuardedHosts()
 	c.noteSpills()
 	if ready == nil && !rerouted {
 		return

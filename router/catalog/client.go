@@ -47,6 +47,10 @@ func (c *Client) Run(ctx context.Context) error {
 		g.Go(func() error { return c.probes.run(ctx) })
 	}
 	g.Go(func() error {
+		c.askForAdmission(ctx)
+		return nil
+	})
+	g.Go(func() error {
 		c.follow(ctx)
 		return nil
 	})

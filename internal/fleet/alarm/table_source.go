@@ -8,6 +8,7 @@ const (
 	Missing  Kind = "machines-missing"  // a source came back without its machines
 	Unsteady Kind = "machines-unsteady" // machines keep changing
 	Reused   Kind = "ports-reused"      // Docker hands out ports that it has used before
+	Exposed  Kind = "ports-open"        // a worker cannot close the ports of its containers to strangers
 	NoDaemon Kind = "daemon-gone"       // the daemon that published a worker's machines does not run
 )
 
@@ -21,6 +22,7 @@ const (
 	MachinesMissing  Cause = "machines-missing"
 	MachinesUnsteady Cause = "machines-unsteady"
 	PortsReused      Cause = "ports-reused"
+	PortsOpen        Cause = "ports-open"
 	DaemonGone       Cause = "daemon-gone"
 )
 
@@ -58,6 +60,17 @@ var sourceRows = []Row{
 		Text:    []string{"Worker {worker} publishes {machines} without a setting from its source {source}: {detail}."},
 		Steps:   []Step{{Text: "Correct or remove the setting. If its key is unknown here and comes from a later release, upgrade this host."}},
 		Subject: []string{"source", "machines"},
+	},
+	{
+		Cause: PortsOpen, Kind: Exposed, Severity: Warning, Title: "Containers' ports not closed",
+		Text: []string{
+			"Worker {worker} cannot close the random ports of its containers to strangers: {detail}.",
+			"Whoever reaches those ports bypasses the proxy and its logins.",
+		},
+		Steps: []Step{
+			{Text: "Fix the cause. The worker daemon retries automatically."},
+			{Text: `If another firewall closes those ports, set private_networks = ["0.0.0.0/0", "::/0"] in worker.toml, and restart the worker daemon.`},
+		},
 	},
 	{
 		Cause: MachinesMissing, Kind: Missing, Severity: Warning, Title: "Source lost its machines",

@@ -2,6 +2,7 @@
 //
 //	account    looks up users and groups, also those of LDAP and systemd
 //	boot       identifies the current boot of this host
+//	firewall   asks the script that closes the ports of containers to strangers
 //	machineid  distinguishes this host from another that runs a copy of its disk
 //	mount      finds the file system of a path, and the disks behind it
 //	journal    gives log lines a priority in systemd's journal

@@ -89,6 +89,7 @@ func makeRules() []Rule {
 		{region, "AskEdges", writers, "sends a question to all nodes and edges of a region"},
 		{region, "ListEdges", writers, "asks the routers with the node's certificate"},
 		{region, "AnswerQuestions", []identity.Role{identity.Client}, "an edge says which machines it serves"},
+		{region, "Admit", []identity.Role{identity.Client}, "an edge gets through the firewall of the host's containers"},
 		{region, "", readers, "reads"},
 		{global + "ReportService", "", []identity.Role{identity.Node, identity.Gateway}, "a gateway reports for its own region"},
 		{global + "DirectoryService", "Status", append(slices.Clone(directory), identity.Global), "a joining global node checks its own state"},

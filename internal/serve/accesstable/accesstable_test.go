@@ -66,6 +66,7 @@ var want = map[string]string{
 	"/firebreak.region.v1.RegionService/ReportContact":   "router",
 	"/firebreak.region.v1.RegionService/AskEdges":        "operator local",
 	"/firebreak.region.v1.RegionService/ListEdges":       "operator local",
+	"/firebreak.region.v1.RegionService/Admit":           "client",
 	"/firebreak.region.v1.RegionService/AnswerQuestions": "client",
 	"/firebreak.region.v1.RegionService/PlanSchema":      "operator local",
 	"/firebreak.region.v1.RegionService/ApplySchema":     "operator local",

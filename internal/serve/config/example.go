@@ -38,6 +38,7 @@ func sample(role Role) File {
 		f.HTTP = Page{Listen: "127.0.0.1:7603"}
 	case *Worker:
 		f.Socket, f.Admin, f.Files.Dir = "/run/firebreak/region.sock", "127.0.0.1:7802", "/etc/firebreak/services"
+		f.PrivateNetworks = &[]string{}
 	case *Edge:
 		c.Node, c.Admin, c.Locality, c.Control = "e1", "127.0.0.1:7702", "us-east", ""
 		f.Home = "iad"

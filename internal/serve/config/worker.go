@@ -5,20 +5,22 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 )
 
 // Worker is the configuration of the worker daemon. A source is on if its first key is set.
 type Worker struct {
-	Socket  string `toml:"socket" doc:"unix socket of the local region node"`
-	Address string `toml:"address" doc:"IP address at which proxies reach this host; defaults to the node's advertised address"`
-	Admin   string `toml:"admin" doc:"loopback host:port for /metrics, /livez, /readyz and /debug/pprof; empty disables it"`
-	Probes  string `toml:"probes,omitempty" doc:"host:port or :port for /metrics, /livez, /readyz and /startedz, without TLS or authentication; empty disables it"`
-	Log     Log    `toml:"log"`
-	Files   Files  `toml:"files"`
-	Docker  Docker `toml:"docker" aka:"podman"`
-	Consul  Agent  `toml:"consul"`
-	Nomad   Agent  `toml:"nomad"`
+	Socket          string    `toml:"socket" doc:"unix socket of the local region node"`
+	Address         string    `toml:"address" doc:"IP address at which proxies reach this host; defaults to the node's advertised address"`
+	Admin           string    `toml:"admin" doc:"loopback host:port for /metrics, /livez, /readyz and /debug/pprof; empty disables it"`
+	Probes          string    `toml:"probes,omitempty" doc:"host:port or :port for /metrics, /livez, /readyz and /startedz, without TLS or authentication; empty disables it"`
+	PrivateNetworks *[]string `toml:"private_networks" doc:"CIDR ranges that may reach the random ports of published containers, beside private ranges and edges; [\"0.0.0.0/0\", \"::/0\"] turns the firewall off"`
+	Log             Log       `toml:"log"`
+	Files           Files     `toml:"files"`
+	Docker          Docker    `toml:"docker" aka:"podman"`
+	Consul          Agent     `toml:"consul"`
+	Nomad           Agent     `toml:"nomad"`
 
 	Kubernetes Kubernetes `toml:"kubernetes,omitempty" aka:"k8s"`
 }
@@ -64,12 +66,23 @@ func (w *Worker) Sources() (names []string) {
 	return names
 }
 
+// Networks returns the ranges of PrivateNetworks.
+func (w *Worker) Networks() ([]netip.Prefix, error) {
+	if w.PrivateNetworks == nil {
+		return nil, nil
+	}
+	return endpoint.ParseNetworks(*w.PrivateNetworks)
+}
+
 func (w *Worker) check() []configfile.Problem {
 	var f findings
 	f.need("socket", w.Socket)
 	f.socket("socket", w.Socket)
 	if ip, err := netip.ParseAddr(w.Address); w.Address != "" && (err != nil || ip.IsUnspecified()) {
 		f.add("address", fmt.Errorf("%q: want one IP address of this host, without a port", w.Address))
+	}
+	if _, err := w.Networks(); err != nil {
+		f.add("private_networks", err)
 	}
 	f.loopback("admin", w.Admin)
 	f.probes(w.Probes)

@@ -54,6 +54,7 @@ const (
 	flagAsleep       // with flagIdle: see endpoint.IsAsleep
 	flagUnready      // with flagIdle: it is Gone, see endpoint.Of
 	flagDisplaced
+	flagGuarded // its host admits only the edges that have called it
 
 	flagsOfCandidates   = flagRoutable | flagFailing | flagUnready
 	flagsOfExtraRecords = flagMove | flagRoutes | flagTraits
@@ -103,6 +104,9 @@ func (c *Core) claimOf(region string, m *regionv1.Machine, decoded *endpoint.Dec
 	}
 	if m.GetDisplacedBy() != "" {
 		flags |= flagDisplaced
+	}
+	if c.guarded.note(m) {
+		flags |= flagGuarded
 	}
 	asleep := decoded.Asleep
 	if asleep {

@@ -80,6 +80,7 @@ type Core struct {
 	homeAddresses     homeAddresses
 	refusals          map[string][]refusal // by app; no list is empty
 	reportChanged     bool                 // see TakeReportChanged
+	guarded           guarded
 	apps              map[string]*app
 	otherStates       map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
 	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps

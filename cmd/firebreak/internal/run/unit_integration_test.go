@@ -29,7 +29,7 @@ func TestSystemdAcceptsTheUnits(t *testing.T) {
 			t.Fatal(err)
 		}
 		file := filepath.Join(t.TempDir(), name)
-		programs := strings.NewReplacer("/usr/bin/firebreak", binary, "/usr/lib/firebreak/raise-buffers", binary)
+		programs := strings.NewReplacer("/usr/bin/firebreak", binary, "/usr/lib/firebreak/raise-buffers", binary, "/usr/lib/firebreak/firewall", binary)
 		if err := os.WriteFile(file, []byte(programs.Replace(string(data))), 0o600); err != nil {
 			t.Fatal(err)
 		}

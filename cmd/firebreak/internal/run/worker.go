@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/goruntime/cpus"
 	"github.com/firebreak-dev/firebreak/internal/host/goruntime/memory"
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/exposure"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/workersource"
 	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -27,14 +28,19 @@ func runWorker(ctx context.Context, f *config.Worker, o options) error {
 	if err != nil {
 		return exit.With(exit.Config, err)
 	}
+	guard, err := exposure.New(f)
+	if err != nil {
+		return exit.With(exit.Config, err)
+	}
 	daemon, err := worker.New(worker.Config{
-		Socket: f.Socket, Sources: sources, Address: f.Address, Logger: s.log, Metrics: s.registry,
+		Socket: f.Socket, Sources: sources, Address: f.Address, Problems: guard.Problems, Logger: s.log, Metrics: s.registry,
 	})
 	if err != nil {
 		return exit.With(exit.Config, err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return daemon.Run(ctx) })
+	g.Go(func() error { guard.Run(ctx, daemon.Changed); return nil })
 	g.Go(func() error { return s.serveWorkerAdmin(ctx, daemon) })
 	if f.Probes != "" {
 		o.probes.Show(s.workerAdmin(daemon))

@@ -3,6 +3,7 @@ package poolview
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -130,12 +131,13 @@ func (w PathWarning) Remedy() string {
 	}
 	if w.App != "" {
 		return "Other ports of that host answer. Make the app listen on the port that it publishes, and not only on loopback. " +
-			"If it does, open that port to the edges in the host's firewall"
+			"If it does, open that port to the edges in the host's firewall" + w.admission()
 	}
 	text := fmt.Sprintf("In the firewall, open the apps' ports on the workers of %s to the edges' hosts", w.Region)
 	if w.Home != w.Region {
 		text += ", but only on a private network, because proxies send plain HTTP"
 	}
+	text += w.admission()
 	if w.paths[0].Refused {
 		text += ". If no firewall refuses them, the app may not listen at that address: bind or publish its port there"
 	}
@@ -149,6 +151,16 @@ func (w PathWarning) failoverRemedy() string {
 	}
 	return fmt.Sprintf(". To keep an edge's traffic out of %s instead, list only other regions under 'failover' in edge.toml, "+
 		"and restart the edge", w.Region)
+}
+
+// admission returns a further sentence of the remedy if a worker's own firewall may be the cause.
+func (w PathWarning) admission() string {
+	socket, err := netip.ParseAddrPort(w.paths[0].Address)
+	if err != nil || w.paths[0].Refused || endpoint.IsPrivate(socket.Addr()) {
+		return ""
+	}
+	return ". A Docker worker admits an edge only once the edge reaches its node at TCP 7401, " +
+		"or is in 'private_networks' of its worker.toml"
 }
 
 // list names the different values of one field of the paths.

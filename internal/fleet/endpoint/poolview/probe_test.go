@@ -184,3 +184,11 @@ func TestEdgesOfOneHomeShareTheWarningAboutARegion(t *testing.T) {
 		t.Errorf("no answer from abroad: %s", text)
 	}
 }
+
+func TestASilentPublicPortPointsToTheWorkersOwnFirewall(t *testing.T) {
+	closed := []poolview.ClosedPath{{Region: "fra", App: "shop", Worker: "b1", Address: "192.0.2.5:32769"}}
+	pool := poolview.Of(poolview.Query{Edge: "b2", Place: endpoint.Place{Home: "fra"}, ClosedPaths: closed}, deadHome()[2:])
+	if got := strings.Join(linesOf(pool), "\n"); !strings.Contains(got, "reaches its node at TCP 7401") {
+		t.Errorf("the remedy does not name the node's port:\n%s", got)
+	}
+}

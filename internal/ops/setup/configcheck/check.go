@@ -23,7 +23,9 @@ func File(ctx context.Context, roleName, path string) (role config.Role, notes [
 		return "", nil, err
 	}
 	if w, ok := f.(*config.Worker); ok {
-		notes, err = checkSources(ctx, w)
+		if notes, err = checkSources(ctx, w); err == nil {
+			err = checkFirewall(ctx, w, path)
+		}
 		return role, notes, err
 	}
 	notes, err = config.CheckOnHost(f)

@@ -133,12 +133,12 @@ func (l Layout) WriteWorker(text []byte, f *config.Worker, secrets map[string][]
 	return l.Write(config.RoleWorker, text)
 }
 
-// RemoveWorker stops the units that the worker daemon pulls in. It removes the daemon's secrets and its
-// drop-in, and last its configuration file. It renames a file that somebody wrote by hand, and returns
+// RemoveWorker stops the units that the worker daemon pulls in. It removes the daemon's secrets, its drop-in
+// and its firewall, and last its configuration file. It renames a file that somebody wrote by hand, and returns
 // the new path.
 func (l Layout) RemoveWorker(ctx context.Context) (renamedTo string, _ error) {
 	l.stopHooks(ctx)
-	if err := errors.Join(os.RemoveAll(l.SecretsDir()), l.setDropIn(ctx, "")); err != nil {
+	if err := errors.Join(os.RemoveAll(l.SecretsDir()), l.setDropIn(ctx, ""), l.removeFirewall(ctx)); err != nil {
 		return "", err
 	}
 	path := l.ConfigFile(config.RoleWorker)

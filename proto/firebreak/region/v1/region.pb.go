@@ -252,6 +252,7 @@ const (
 	ProblemKind_PROBLEM_KIND_UNSTEADY     ProblemKind = 4 // machines change so often that their writes are delayed
 	ProblemKind_PROBLEM_KIND_IGNORED      ProblemKind = 5 // a machine is published without a setting that its source does not know
 	ProblemKind_PROBLEM_KIND_REUSED_PORTS ProblemKind = 6 // machines have ports that other apps may have had
+	ProblemKind_PROBLEM_KIND_PORTS_OPEN   ProblemKind = 7 // the host's firewall could not close the random ports of containers
 )
 
 // Enum value maps for ProblemKind.
@@ -264,6 +265,7 @@ var (
 		4: "PROBLEM_KIND_UNSTEADY",
 		5: "PROBLEM_KIND_IGNORED",
 		6: "PROBLEM_KIND_REUSED_PORTS",
+		7: "PROBLEM_KIND_PORTS_OPEN",
 	}
 	ProblemKind_value = map[string]int32{
 		"PROBLEM_KIND_UNSPECIFIED":  0,
@@ -273,6 +275,7 @@ var (
 		"PROBLEM_KIND_UNSTEADY":     4,
 		"PROBLEM_KIND_IGNORED":      5,
 		"PROBLEM_KIND_REUSED_PORTS": 6,
+		"PROBLEM_KIND_PORTS_OPEN":   7,
 	}
 )
 
@@ -5095,6 +5098,78 @@ func (x *ListedEdge) GetVersion() string {
 	return ""
 }
 
+type AdmitRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdmitRequest) Reset() {
+	*x = AdmitRequest{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdmitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdmitRequest) ProtoMessage() {}
+
+func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
+func (*AdmitRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
+}
+
+type AdmitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdmitResponse) Reset() {
+	*x = AdmitResponse{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdmitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdmitResponse) ProtoMessage() {}
+
+func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
+func (*AdmitResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
+}
+
 type AnswerQuestionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Answer        *EdgeAnswer            `protobuf:"bytes,1,opt,name=answer,proto3" json:"answer,omitempty"`
@@ -5104,7 +5179,7 @@ type AnswerQuestionsRequest struct {
 
 func (x *AnswerQuestionsRequest) Reset() {
 	*x = AnswerQuestionsRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5191,7 @@ func (x *AnswerQuestionsRequest) String() string {
 func (*AnswerQuestionsRequest) ProtoMessage() {}
 
 func (x *AnswerQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5204,7 @@ func (x *AnswerQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*AnswerQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AnswerQuestionsRequest) GetAnswer() *EdgeAnswer {
@@ -5148,7 +5223,7 @@ type AnswerQuestionsResponse struct {
 
 func (x *AnswerQuestionsResponse) Reset() {
 	*x = AnswerQuestionsResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5160,7 +5235,7 @@ func (x *AnswerQuestionsResponse) String() string {
 func (*AnswerQuestionsResponse) ProtoMessage() {}
 
 func (x *AnswerQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5173,7 +5248,7 @@ func (x *AnswerQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*AnswerQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AnswerQuestionsResponse) GetQuestion() *EdgeQuestion {
@@ -5195,7 +5270,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5207,7 +5282,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5220,7 +5295,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Lack) GetNode() string {
@@ -5259,7 +5334,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5271,7 +5346,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5284,7 +5359,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WatchRequest) GetPart() isWatchRequest_Part {
@@ -5355,7 +5430,7 @@ type WatchHello struct {
 
 func (x *WatchHello) Reset() {
 	*x = WatchHello{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5367,7 +5442,7 @@ func (x *WatchHello) String() string {
 func (*WatchHello) ProtoMessage() {}
 
 func (x *WatchHello) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5380,7 +5455,7 @@ func (x *WatchHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchHello.ProtoReflect.Descriptor instead.
 func (*WatchHello) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *WatchHello) GetClient() string {
@@ -5425,7 +5500,7 @@ type WatchInterest struct {
 
 func (x *WatchInterest) Reset() {
 	*x = WatchInterest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5437,7 +5512,7 @@ func (x *WatchInterest) String() string {
 func (*WatchInterest) ProtoMessage() {}
 
 func (x *WatchInterest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5525,7 @@ func (x *WatchInterest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInterest.ProtoReflect.Descriptor instead.
 func (*WatchInterest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *WatchInterest) GetId() uint64 {
@@ -5571,7 +5646,7 @@ type WatchKey struct {
 
 func (x *WatchKey) Reset() {
 	*x = WatchKey{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5583,7 +5658,7 @@ func (x *WatchKey) String() string {
 func (*WatchKey) ProtoMessage() {}
 
 func (x *WatchKey) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5596,7 +5671,7 @@ func (x *WatchKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchKey.ProtoReflect.Descriptor instead.
 func (*WatchKey) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *WatchKey) GetTable() string {
@@ -5643,7 +5718,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5730,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5743,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *WatchResponse) GetInterest() uint64 {
@@ -5916,7 +5991,7 @@ type WatchBundle struct {
 
 func (x *WatchBundle) Reset() {
 	*x = WatchBundle{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5928,7 +6003,7 @@ func (x *WatchBundle) String() string {
 func (*WatchBundle) ProtoMessage() {}
 
 func (x *WatchBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5941,7 +6016,7 @@ func (x *WatchBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBundle.ProtoReflect.Descriptor instead.
 func (*WatchBundle) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WatchBundle) GetMessages() []*WatchResponse {
@@ -5962,7 +6037,7 @@ type AppNames struct {
 
 func (x *AppNames) Reset() {
 	*x = AppNames{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5974,7 +6049,7 @@ func (x *AppNames) String() string {
 func (*AppNames) ProtoMessage() {}
 
 func (x *AppNames) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5987,7 +6062,7 @@ func (x *AppNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppNames.ProtoReflect.Descriptor instead.
 func (*AppNames) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AppNames) GetAdded() []string {
@@ -6015,7 +6090,7 @@ type ChangeTimes struct {
 
 func (x *ChangeTimes) Reset() {
 	*x = ChangeTimes{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6027,7 +6102,7 @@ func (x *ChangeTimes) String() string {
 func (*ChangeTimes) ProtoMessage() {}
 
 func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6040,7 +6115,7 @@ func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
 func (*ChangeTimes) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ChangeTimes) GetCommittedUnixUs() int64 {
@@ -6068,7 +6143,7 @@ type RoutedApps struct {
 
 func (x *RoutedApps) Reset() {
 	*x = RoutedApps{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6155,7 @@ func (x *RoutedApps) String() string {
 func (*RoutedApps) ProtoMessage() {}
 
 func (x *RoutedApps) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6168,7 @@ func (x *RoutedApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutedApps.ProtoReflect.Descriptor instead.
 func (*RoutedApps) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RoutedApps) GetAdded() []string {
@@ -6118,7 +6193,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6130,7 +6205,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6143,7 +6218,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
 }
 
 type WatchSynced struct {
@@ -6154,7 +6229,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6166,7 +6241,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6179,7 +6254,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
 }
 
 type WatchBookmark struct {
@@ -6190,7 +6265,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6202,7 +6277,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6215,7 +6290,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
 }
 
 type MachineGone struct {
@@ -6229,7 +6304,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6241,7 +6316,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6254,7 +6329,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -6289,7 +6364,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6301,7 +6376,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6314,7 +6389,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -6347,7 +6422,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6359,7 +6434,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6372,7 +6447,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -6399,7 +6474,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6411,7 +6486,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6424,7 +6499,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -6471,7 +6546,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6483,7 +6558,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6496,7 +6571,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -6517,7 +6592,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6529,7 +6604,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6542,7 +6617,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -6579,7 +6654,7 @@ type PrepareReseedResponse struct {
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6591,7 +6666,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6604,7 +6679,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -6656,7 +6731,7 @@ type Undone struct {
 
 func (x *Undone) Reset() {
 	*x = Undone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6668,7 +6743,7 @@ func (x *Undone) String() string {
 func (*Undone) ProtoMessage() {}
 
 func (x *Undone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6681,7 +6756,7 @@ func (x *Undone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undone.ProtoReflect.Descriptor instead.
 func (*Undone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Undone) GetDrains() []string {
@@ -6732,7 +6807,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6744,7 +6819,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6757,7 +6832,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *TableChange) GetTable() string {
@@ -6800,7 +6875,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6812,7 +6887,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6825,7 +6900,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -6850,7 +6925,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6862,7 +6937,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6875,7 +6950,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
 }
 
 type RecoverRequest struct {
@@ -6892,7 +6967,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +6979,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +6992,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RecoverRequest) GetStep() RecoverStep {
@@ -6969,7 +7044,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6981,7 +7056,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6994,7 +7069,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RecoverResponse) GetMissing() bool {
@@ -7038,7 +7113,7 @@ type LaterCheckpoint struct {
 
 func (x *LaterCheckpoint) Reset() {
 	*x = LaterCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7050,7 +7125,7 @@ func (x *LaterCheckpoint) String() string {
 func (*LaterCheckpoint) ProtoMessage() {}
 
 func (x *LaterCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7063,7 +7138,7 @@ func (x *LaterCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaterCheckpoint.ProtoReflect.Descriptor instead.
 func (*LaterCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *LaterCheckpoint) GetNode() string {
@@ -7107,7 +7182,7 @@ type MergedCheckpoint struct {
 
 func (x *MergedCheckpoint) Reset() {
 	*x = MergedCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7119,7 +7194,7 @@ func (x *MergedCheckpoint) String() string {
 func (*MergedCheckpoint) ProtoMessage() {}
 
 func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7132,7 +7207,7 @@ func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedCheckpoint.ProtoReflect.Descriptor instead.
 func (*MergedCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *MergedCheckpoint) GetNode() string {
@@ -7176,7 +7251,7 @@ type RestoreTablesRequest struct {
 
 func (x *RestoreTablesRequest) Reset() {
 	*x = RestoreTablesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7188,7 +7263,7 @@ func (x *RestoreTablesRequest) String() string {
 func (*RestoreTablesRequest) ProtoMessage() {}
 
 func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7201,7 +7276,7 @@ func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTablesRequest.ProtoReflect.Descriptor instead.
 func (*RestoreTablesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RestoreTablesRequest) GetTables() []string {
@@ -7252,7 +7327,7 @@ type RestoreTablesResponse struct {
 
 func (x *RestoreTablesResponse) Reset() {
 	*x = RestoreTablesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7264,7 +7339,7 @@ func (x *RestoreTablesResponse) String() string {
 func (*RestoreTablesResponse) ProtoMessage() {}
 
 func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7277,7 +7352,7 @@ func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTablesResponse.ProtoReflect.Descriptor instead.
 func (*RestoreTablesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RestoreTablesResponse) GetNode() string {
@@ -7336,7 +7411,7 @@ type RestoredTable struct {
 
 func (x *RestoredTable) Reset() {
 	*x = RestoredTable{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7348,7 +7423,7 @@ func (x *RestoredTable) String() string {
 func (*RestoredTable) ProtoMessage() {}
 
 func (x *RestoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7361,7 +7436,7 @@ func (x *RestoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredTable.ProtoReflect.Descriptor instead.
 func (*RestoredTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RestoredTable) GetTable() string {
@@ -7458,7 +7533,7 @@ type RestoredRows struct {
 
 func (x *RestoredRows) Reset() {
 	*x = RestoredRows{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7470,7 +7545,7 @@ func (x *RestoredRows) String() string {
 func (*RestoredRows) ProtoMessage() {}
 
 func (x *RestoredRows) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7483,7 +7558,7 @@ func (x *RestoredRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredRows.ProtoReflect.Descriptor instead.
 func (*RestoredRows) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RestoredRows) GetCount() uint64 {
@@ -7512,7 +7587,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7524,7 +7599,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7537,7 +7612,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -7624,7 +7699,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7636,7 +7711,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7649,7 +7724,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -7988,7 +8063,7 @@ type ShortApp struct {
 
 func (x *ShortApp) Reset() {
 	*x = ShortApp{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8000,7 +8075,7 @@ func (x *ShortApp) String() string {
 func (*ShortApp) ProtoMessage() {}
 
 func (x *ShortApp) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8013,7 +8088,7 @@ func (x *ShortApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortApp.ProtoReflect.Descriptor instead.
 func (*ShortApp) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ShortApp) GetApp() string {
@@ -8066,7 +8141,7 @@ type ReportContactRequest struct {
 
 func (x *ReportContactRequest) Reset() {
 	*x = ReportContactRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8078,7 +8153,7 @@ func (x *ReportContactRequest) String() string {
 func (*ReportContactRequest) ProtoMessage() {}
 
 func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8091,7 +8166,7 @@ func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactRequest.ProtoReflect.Descriptor instead.
 func (*ReportContactRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ReportContactRequest) GetRoutersProtocol() uint32 {
@@ -8137,7 +8212,7 @@ type ReportContactResponse struct {
 
 func (x *ReportContactResponse) Reset() {
 	*x = ReportContactResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8149,7 +8224,7 @@ func (x *ReportContactResponse) String() string {
 func (*ReportContactResponse) ProtoMessage() {}
 
 func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8162,7 +8237,7 @@ func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactResponse.ProtoReflect.Descriptor instead.
 func (*ReportContactResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
 }
 
 type Member struct {
@@ -8187,7 +8262,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8199,7 +8274,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8212,7 +8287,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Member) GetNode() string {
@@ -8312,7 +8387,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8324,7 +8399,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8337,7 +8412,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -8391,7 +8466,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8403,7 +8478,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8416,7 +8491,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -8517,7 +8592,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8529,7 +8604,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8542,7 +8617,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -8577,7 +8652,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8589,7 +8664,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8602,7 +8677,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{117}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -8628,7 +8703,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8640,7 +8715,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8653,7 +8728,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{118}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -8676,7 +8751,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8688,7 +8763,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8701,7 +8776,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{119}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -8735,7 +8810,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8747,7 +8822,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8760,7 +8835,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{120}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Statement) GetSql() string {
@@ -8788,7 +8863,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8800,7 +8875,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8813,7 +8888,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{121}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -8847,7 +8922,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8859,7 +8934,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8872,7 +8947,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{122}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -8900,7 +8975,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8912,7 +8987,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8925,7 +9000,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{123}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -9280,7 +9355,9 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"ListedEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\"Q\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\"\x0e\n" +
+	"\fAdmitRequest\"\x0f\n" +
+	"\rAdmitResponse\"Q\n" +
 	"\x16AnswerQuestionsRequest\x127\n" +
 	"\x06answer\x18\x01 \x01(\v2\x1f.firebreak.region.v1.EdgeAnswerR\x06answer\"X\n" +
 	"\x17AnswerQuestionsResponse\x12=\n" +
@@ -9608,7 +9685,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0eSourceNoteKind\x12 \n" +
 	"\x1cSOURCE_NOTE_KIND_UNSPECIFIED\x10\x00\x12!\n" +
 	"\x1dSOURCE_NOTE_KIND_GUESSED_PORT\x10\x01\x12 \n" +
-	"\x1cSOURCE_NOTE_KIND_NO_MACHINES\x10\x02*\xd3\x01\n" +
+	"\x1cSOURCE_NOTE_KIND_NO_MACHINES\x10\x02*\xf0\x01\n" +
 	"\vProblemKind\x12\x1c\n" +
 	"\x18PROBLEM_KIND_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19PROBLEM_KIND_SOURCE_FAILS\x10\x01\x12\x19\n" +
@@ -9616,7 +9693,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x14PROBLEM_KIND_MISSING\x10\x03\x12\x19\n" +
 	"\x15PROBLEM_KIND_UNSTEADY\x10\x04\x12\x18\n" +
 	"\x14PROBLEM_KIND_IGNORED\x10\x05\x12\x1d\n" +
-	"\x19PROBLEM_KIND_REUSED_PORTS\x10\x06*S\n" +
+	"\x19PROBLEM_KIND_REUSED_PORTS\x10\x06\x12\x1b\n" +
+	"\x17PROBLEM_KIND_PORTS_OPEN\x10\a*S\n" +
 	"\tWaitScope\x12\x1a\n" +
 	"\x16WAIT_SCOPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fWAIT_SCOPE_NODE\x10\x01\x12\x15\n" +
@@ -9637,7 +9715,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x1dQUERY_CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_INSERT\x10\x01\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_UPDATE\x10\x02\x12\x1c\n" +
-	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xef\x19\n" +
+	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xc1\x1a\n" +
 	"\rRegionService\x12T\n" +
 	"\aPublish\x12#.firebreak.region.v1.PublishRequest\x1a$.firebreak.region.v1.PublishResponse\x12h\n" +
 	"\rPublishStream\x12).firebreak.region.v1.PublishStreamRequest\x1a*.firebreak.region.v1.PublishStreamResponse(\x01\x12W\n" +
@@ -9660,7 +9738,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x04Wait\x12 .firebreak.region.v1.WaitRequest\x1a!.firebreak.region.v1.WaitResponse\x12W\n" +
 	"\bAskEdges\x12$.firebreak.region.v1.AskEdgesRequest\x1a%.firebreak.region.v1.AskEdgesResponse\x12Z\n" +
 	"\tListEdges\x12%.firebreak.region.v1.ListEdgesRequest\x1a&.firebreak.region.v1.ListEdgesResponse\x12p\n" +
-	"\x0fAnswerQuestions\x12+.firebreak.region.v1.AnswerQuestionsRequest\x1a,.firebreak.region.v1.AnswerQuestionsResponse(\x010\x01\x12R\n" +
+	"\x0fAnswerQuestions\x12+.firebreak.region.v1.AnswerQuestionsRequest\x1a,.firebreak.region.v1.AnswerQuestionsResponse(\x010\x01\x12P\n" +
+	"\x05Admit\x12!.firebreak.region.v1.AdmitRequest\x1a\".firebreak.region.v1.AdmitResponse0\x01\x12R\n" +
 	"\x05Watch\x12!.firebreak.region.v1.WatchRequest\x1a\".firebreak.region.v1.WatchResponse(\x010\x01\x12_\n" +
 	"\n" +
 	"WatchQuery\x12&.firebreak.region.v1.WatchQueryRequest\x1a'.firebreak.region.v1.WatchQueryResponse0\x01\x12K\n" +
@@ -9692,7 +9771,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 126)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),               // 0: firebreak.region.v1.MachineState
 	(HealthStatus)(0),               // 1: firebreak.region.v1.HealthStatus
@@ -9777,63 +9856,65 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*ListEdgesRequest)(nil),        // 80: firebreak.region.v1.ListEdgesRequest
 	(*ListEdgesResponse)(nil),       // 81: firebreak.region.v1.ListEdgesResponse
 	(*ListedEdge)(nil),              // 82: firebreak.region.v1.ListedEdge
-	(*AnswerQuestionsRequest)(nil),  // 83: firebreak.region.v1.AnswerQuestionsRequest
-	(*AnswerQuestionsResponse)(nil), // 84: firebreak.region.v1.AnswerQuestionsResponse
-	(*Lack)(nil),                    // 85: firebreak.region.v1.Lack
-	(*WatchRequest)(nil),            // 86: firebreak.region.v1.WatchRequest
-	(*WatchHello)(nil),              // 87: firebreak.region.v1.WatchHello
-	(*WatchInterest)(nil),           // 88: firebreak.region.v1.WatchInterest
-	(*WatchKey)(nil),                // 89: firebreak.region.v1.WatchKey
-	(*WatchResponse)(nil),           // 90: firebreak.region.v1.WatchResponse
-	(*WatchBundle)(nil),             // 91: firebreak.region.v1.WatchBundle
-	(*AppNames)(nil),                // 92: firebreak.region.v1.AppNames
-	(*ChangeTimes)(nil),             // 93: firebreak.region.v1.ChangeTimes
-	(*RoutedApps)(nil),              // 94: firebreak.region.v1.RoutedApps
-	(*WatchSnapshot)(nil),           // 95: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),             // 96: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),           // 97: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),             // 98: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),                // 99: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),             // 100: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),             // 101: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),            // 102: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),    // 103: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil),   // 104: firebreak.region.v1.PrepareReseedResponse
-	(*Undone)(nil),                  // 105: firebreak.region.v1.Undone
-	(*TableChange)(nil),             // 106: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),           // 107: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),          // 108: firebreak.region.v1.ReseedResponse
-	(*RecoverRequest)(nil),          // 109: firebreak.region.v1.RecoverRequest
-	(*RecoverResponse)(nil),         // 110: firebreak.region.v1.RecoverResponse
-	(*LaterCheckpoint)(nil),         // 111: firebreak.region.v1.LaterCheckpoint
-	(*MergedCheckpoint)(nil),        // 112: firebreak.region.v1.MergedCheckpoint
-	(*RestoreTablesRequest)(nil),    // 113: firebreak.region.v1.RestoreTablesRequest
-	(*RestoreTablesResponse)(nil),   // 114: firebreak.region.v1.RestoreTablesResponse
-	(*RestoredTable)(nil),           // 115: firebreak.region.v1.RestoredTable
-	(*RestoredRows)(nil),            // 116: firebreak.region.v1.RestoredRows
-	(*StatusRequest)(nil),           // 117: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),          // 118: firebreak.region.v1.StatusResponse
-	(*ShortApp)(nil),                // 119: firebreak.region.v1.ShortApp
-	(*ReportContactRequest)(nil),    // 120: firebreak.region.v1.ReportContactRequest
-	(*ReportContactResponse)(nil),   // 121: firebreak.region.v1.ReportContactResponse
-	(*Member)(nil),                  // 122: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),       // 123: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),      // 124: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),              // 125: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),                // 126: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),             // 127: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),             // 128: firebreak.region.v1.QueryChange
-	(*Statement)(nil),               // 129: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),             // 130: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),            // 131: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),         // 132: firebreak.region.v1.StatementResult
-	(*v1.Coverage)(nil),             // 133: firebreak.cluster.v1.Coverage
-	(*v1.Point)(nil),                // 134: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),                // 135: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                  // 136: firebreak.cluster.v1.Row
-	(*v1.Generation)(nil),           // 137: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 138: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 139: firebreak.cluster.v1.Facts
+	(*AdmitRequest)(nil),            // 83: firebreak.region.v1.AdmitRequest
+	(*AdmitResponse)(nil),           // 84: firebreak.region.v1.AdmitResponse
+	(*AnswerQuestionsRequest)(nil),  // 85: firebreak.region.v1.AnswerQuestionsRequest
+	(*AnswerQuestionsResponse)(nil), // 86: firebreak.region.v1.AnswerQuestionsResponse
+	(*Lack)(nil),                    // 87: firebreak.region.v1.Lack
+	(*WatchRequest)(nil),            // 88: firebreak.region.v1.WatchRequest
+	(*WatchHello)(nil),              // 89: firebreak.region.v1.WatchHello
+	(*WatchInterest)(nil),           // 90: firebreak.region.v1.WatchInterest
+	(*WatchKey)(nil),                // 91: firebreak.region.v1.WatchKey
+	(*WatchResponse)(nil),           // 92: firebreak.region.v1.WatchResponse
+	(*WatchBundle)(nil),             // 93: firebreak.region.v1.WatchBundle
+	(*AppNames)(nil),                // 94: firebreak.region.v1.AppNames
+	(*ChangeTimes)(nil),             // 95: firebreak.region.v1.ChangeTimes
+	(*RoutedApps)(nil),              // 96: firebreak.region.v1.RoutedApps
+	(*WatchSnapshot)(nil),           // 97: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),             // 98: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),           // 99: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),             // 100: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),                // 101: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),             // 102: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),             // 103: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),            // 104: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),    // 105: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil),   // 106: firebreak.region.v1.PrepareReseedResponse
+	(*Undone)(nil),                  // 107: firebreak.region.v1.Undone
+	(*TableChange)(nil),             // 108: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),           // 109: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),          // 110: firebreak.region.v1.ReseedResponse
+	(*RecoverRequest)(nil),          // 111: firebreak.region.v1.RecoverRequest
+	(*RecoverResponse)(nil),         // 112: firebreak.region.v1.RecoverResponse
+	(*LaterCheckpoint)(nil),         // 113: firebreak.region.v1.LaterCheckpoint
+	(*MergedCheckpoint)(nil),        // 114: firebreak.region.v1.MergedCheckpoint
+	(*RestoreTablesRequest)(nil),    // 115: firebreak.region.v1.RestoreTablesRequest
+	(*RestoreTablesResponse)(nil),   // 116: firebreak.region.v1.RestoreTablesResponse
+	(*RestoredTable)(nil),           // 117: firebreak.region.v1.RestoredTable
+	(*RestoredRows)(nil),            // 118: firebreak.region.v1.RestoredRows
+	(*StatusRequest)(nil),           // 119: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),          // 120: firebreak.region.v1.StatusResponse
+	(*ShortApp)(nil),                // 121: firebreak.region.v1.ShortApp
+	(*ReportContactRequest)(nil),    // 122: firebreak.region.v1.ReportContactRequest
+	(*ReportContactResponse)(nil),   // 123: firebreak.region.v1.ReportContactResponse
+	(*Member)(nil),                  // 124: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),       // 125: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),      // 126: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),              // 127: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),                // 128: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),             // 129: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),             // 130: firebreak.region.v1.QueryChange
+	(*Statement)(nil),               // 131: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),             // 132: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),            // 133: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),         // 134: firebreak.region.v1.StatementResult
+	(*v1.Coverage)(nil),             // 135: firebreak.cluster.v1.Coverage
+	(*v1.Point)(nil),                // 136: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),                // 137: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                  // 138: firebreak.cluster.v1.Row
+	(*v1.Generation)(nil),           // 139: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 140: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 141: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
@@ -9842,7 +9923,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	1,   // 3: firebreak.region.v1.Machine.health:type_name -> firebreak.region.v1.HealthStatus
 	13,  // 4: firebreak.region.v1.GetAppHistoryResponse.samples:type_name -> firebreak.region.v1.AppSample
 	14,  // 5: firebreak.region.v1.GetAppHistoryResponse.spans:type_name -> firebreak.region.v1.RecordedSpan
-	133, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	135, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	15,  // 7: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
 	18,  // 8: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
 	19,  // 9: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
@@ -9853,7 +9934,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	19,  // 14: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
 	26,  // 15: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
 	29,  // 16: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	134, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	136, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
 	10,  // 18: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
 	46,  // 19: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
 	33,  // 20: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
@@ -9865,8 +9946,8 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	4,   // 26: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
 	44,  // 27: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
 	45,  // 28: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	134, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	134, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	136, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	136, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
 	10,  // 31: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
 	46,  // 32: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
 	2,   // 33: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
@@ -9881,85 +9962,85 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	46,  // 42: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
 	46,  // 43: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
 	65,  // 44: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
-	133, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	135, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	66,  // 46: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
 	30,  // 47: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 48: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
 	30,  // 49: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 50: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	135, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	137, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	30,  // 52: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	136, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	138, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	73,  // 54: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	133, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	134, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	135, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	136, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
 	5,   // 57: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
-	85,  // 58: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
+	87,  // 58: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
 	76,  // 59: firebreak.region.v1.AskEdgesRequest.question:type_name -> firebreak.region.v1.EdgeQuestion
 	77,  // 60: firebreak.region.v1.AskEdgesResponse.answers:type_name -> firebreak.region.v1.EdgeAnswer
 	82,  // 61: firebreak.region.v1.ListEdgesResponse.edges:type_name -> firebreak.region.v1.ListedEdge
 	77,  // 62: firebreak.region.v1.AnswerQuestionsRequest.answer:type_name -> firebreak.region.v1.EdgeAnswer
 	76,  // 63: firebreak.region.v1.AnswerQuestionsResponse.question:type_name -> firebreak.region.v1.EdgeQuestion
-	134, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
-	87,  // 65: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
-	88,  // 66: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
-	89,  // 67: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
+	136, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	89,  // 65: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
+	90,  // 66: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
+	91,  // 67: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
 	30,  // 68: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	135, // 69: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	95,  // 70: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	96,  // 71: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	137, // 69: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	97,  // 70: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	98,  // 71: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
 	10,  // 72: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	98,  // 73: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	99,  // 74: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	99,  // 75: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	100, // 76: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	101, // 77: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	102, // 78: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	97,  // 79: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	94,  // 80: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
-	92,  // 81: firebreak.region.v1.WatchResponse.app_names:type_name -> firebreak.region.v1.AppNames
-	93,  // 82: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	134, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	90,  // 84: firebreak.region.v1.WatchBundle.messages:type_name -> firebreak.region.v1.WatchResponse
-	136, // 85: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	133, // 86: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	134, // 87: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
-	106, // 88: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	105, // 89: firebreak.region.v1.PrepareReseedResponse.undone:type_name -> firebreak.region.v1.Undone
-	137, // 90: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	137, // 91: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	100, // 73: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	101, // 74: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	101, // 75: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	102, // 76: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	103, // 77: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	104, // 78: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	99,  // 79: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	96,  // 80: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
+	94,  // 81: firebreak.region.v1.WatchResponse.app_names:type_name -> firebreak.region.v1.AppNames
+	95,  // 82: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	136, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	92,  // 84: firebreak.region.v1.WatchBundle.messages:type_name -> firebreak.region.v1.WatchResponse
+	138, // 85: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	135, // 86: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	136, // 87: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	108, // 88: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	107, // 89: firebreak.region.v1.PrepareReseedResponse.undone:type_name -> firebreak.region.v1.Undone
+	139, // 90: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	139, // 91: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
 	6,   // 92: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	112, // 93: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	111, // 94: firebreak.region.v1.RecoverResponse.later:type_name -> firebreak.region.v1.LaterCheckpoint
-	137, // 95: firebreak.region.v1.LaterCheckpoint.generation:type_name -> firebreak.cluster.v1.Generation
-	115, // 96: firebreak.region.v1.RestoreTablesResponse.tables:type_name -> firebreak.region.v1.RestoredTable
-	116, // 97: firebreak.region.v1.RestoredTable.returned:type_name -> firebreak.region.v1.RestoredRows
-	116, // 98: firebreak.region.v1.RestoredTable.changed:type_name -> firebreak.region.v1.RestoredRows
-	116, // 99: firebreak.region.v1.RestoredTable.newer:type_name -> firebreak.region.v1.RestoredRows
-	116, // 100: firebreak.region.v1.RestoredTable.refused:type_name -> firebreak.region.v1.RestoredRows
-	137, // 101: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	122, // 102: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	118, // 103: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	138, // 104: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	137, // 105: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	139, // 106: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	114, // 93: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	113, // 94: firebreak.region.v1.RecoverResponse.later:type_name -> firebreak.region.v1.LaterCheckpoint
+	139, // 95: firebreak.region.v1.LaterCheckpoint.generation:type_name -> firebreak.cluster.v1.Generation
+	117, // 96: firebreak.region.v1.RestoreTablesResponse.tables:type_name -> firebreak.region.v1.RestoredTable
+	118, // 97: firebreak.region.v1.RestoredTable.returned:type_name -> firebreak.region.v1.RestoredRows
+	118, // 98: firebreak.region.v1.RestoredTable.changed:type_name -> firebreak.region.v1.RestoredRows
+	118, // 99: firebreak.region.v1.RestoredTable.newer:type_name -> firebreak.region.v1.RestoredRows
+	118, // 100: firebreak.region.v1.RestoredTable.refused:type_name -> firebreak.region.v1.RestoredRows
+	139, // 101: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	124, // 102: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	120, // 103: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	140, // 104: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	139, // 105: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	141, // 106: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
 	40,  // 107: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
-	119, // 108: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
+	121, // 108: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
 	7,   // 109: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
-	135, // 110: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	137, // 110: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	30,  // 111: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	125, // 112: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	126, // 113: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	128, // 114: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	127, // 115: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	136, // 116: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	127, // 112: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	128, // 113: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	130, // 114: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	129, // 115: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	138, // 116: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
 	8,   // 117: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	126, // 118: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	135, // 119: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	129, // 120: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	132, // 121: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	128, // 118: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	137, // 119: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	131, // 120: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	134, // 121: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
 	46,  // 122: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	136, // 123: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	138, // 123: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
 	31,  // 124: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
 	47,  // 125: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
 	49,  // 126: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
@@ -9980,58 +10061,60 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	74,  // 141: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
 	78,  // 142: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
 	80,  // 143: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
-	83,  // 144: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
-	86,  // 145: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	123, // 146: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	130, // 147: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	117, // 148: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	120, // 149: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	103, // 150: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	107, // 151: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	109, // 152: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
-	113, // 153: firebreak.region.v1.RegionService.RestoreTables:input_type -> firebreak.region.v1.RestoreTablesRequest
-	16,  // 154: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	20,  // 155: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	22,  // 156: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	24,  // 157: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	27,  // 158: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	32,  // 159: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	48,  // 160: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	50,  // 161: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	54,  // 162: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
-	57,  // 163: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	60,  // 164: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	62,  // 165: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	52,  // 166: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
-	35,  // 167: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	37,  // 168: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	43,  // 169: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	41,  // 170: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
-	64,  // 171: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	68,  // 172: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	12,  // 173: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
-	70,  // 174: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	72,  // 175: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	75,  // 176: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	79,  // 177: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
-	81,  // 178: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
-	84,  // 179: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
-	90,  // 180: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	124, // 181: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	131, // 182: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	118, // 183: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	121, // 184: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	104, // 185: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	108, // 186: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	110, // 187: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
-	114, // 188: firebreak.region.v1.RegionService.RestoreTables:output_type -> firebreak.region.v1.RestoreTablesResponse
-	17,  // 189: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	21,  // 190: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	23,  // 191: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	25,  // 192: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	28,  // 193: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	159, // [159:194] is the sub-list for method output_type
-	124, // [124:159] is the sub-list for method input_type
+	85,  // 144: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
+	83,  // 145: firebreak.region.v1.RegionService.Admit:input_type -> firebreak.region.v1.AdmitRequest
+	88,  // 146: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	125, // 147: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	132, // 148: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	119, // 149: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	122, // 150: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	105, // 151: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	109, // 152: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	111, // 153: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	115, // 154: firebreak.region.v1.RegionService.RestoreTables:input_type -> firebreak.region.v1.RestoreTablesRequest
+	16,  // 155: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	20,  // 156: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	22,  // 157: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	24,  // 158: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	27,  // 159: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	32,  // 160: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	48,  // 161: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	50,  // 162: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	54,  // 163: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
+	57,  // 164: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	60,  // 165: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	62,  // 166: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	52,  // 167: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
+	35,  // 168: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	37,  // 169: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	43,  // 170: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	41,  // 171: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	64,  // 172: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
+	68,  // 173: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	12,  // 174: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
+	70,  // 175: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	72,  // 176: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	75,  // 177: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	79,  // 178: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
+	81,  // 179: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
+	86,  // 180: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
+	84,  // 181: firebreak.region.v1.RegionService.Admit:output_type -> firebreak.region.v1.AdmitResponse
+	92,  // 182: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	126, // 183: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	133, // 184: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	120, // 185: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	123, // 186: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	106, // 187: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	110, // 188: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	112, // 189: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	116, // 190: firebreak.region.v1.RegionService.RestoreTables:output_type -> firebreak.region.v1.RestoreTablesResponse
+	17,  // 191: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	21,  // 192: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	23,  // 193: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	25,  // 194: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	28,  // 195: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	160, // [160:196] is the sub-list for method output_type
+	124, // [124:160] is the sub-list for method input_type
 	124, // [124:124] is the sub-list for extension type_name
 	124, // [124:124] is the sub-list for extension extendee
 	0,   // [0:124] is the sub-list for field type_name
@@ -10050,19 +10133,19 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*ReconcileRequest_Options)(nil),
 		(*ReconcileRequest_Machine)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[77].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[79].OneofWrappers = []any{
 		(*WatchRequest_Hello)(nil),
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[79].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[81].OneofWrappers = []any{
 		(*WatchInterest_App)(nil),
 		(*WatchInterest_Table)(nil),
 		(*WatchInterest_Key)(nil),
 		(*WatchInterest_RoutedApps)(nil),
 		(*WatchInterest_AppNames)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[81].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[83].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_Synced)(nil),
 		(*WatchResponse_Machine)(nil),
@@ -10077,11 +10160,11 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_AppNames)(nil),
 		(*WatchResponse_Bundle)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[109].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[111].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[113].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[114].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[115].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[115].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[116].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[117].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -10094,7 +10177,7 @@ func file_firebreak_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   124,
+			NumMessages:   126,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

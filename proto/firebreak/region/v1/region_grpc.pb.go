@@ -43,6 +43,7 @@ const (
 	RegionService_AskEdges_FullMethodName        = "/firebreak.region.v1.RegionService/AskEdges"
 	RegionService_ListEdges_FullMethodName       = "/firebreak.region.v1.RegionService/ListEdges"
 	RegionService_AnswerQuestions_FullMethodName = "/firebreak.region.v1.RegionService/AnswerQuestions"
+	RegionService_Admit_FullMethodName           = "/firebreak.region.v1.RegionService/Admit"
 	RegionService_Watch_FullMethodName           = "/firebreak.region.v1.RegionService/Watch"
 	RegionService_WatchQuery_FullMethodName      = "/firebreak.region.v1.RegionService/WatchQuery"
 	RegionService_Exec_FullMethodName            = "/firebreak.region.v1.RegionService/Exec"
@@ -118,6 +119,9 @@ type RegionServiceClient interface {
 	// AnswerQuestions is called by an edge at a node of its home. The node sends the questions of
 	// AskEdges, each after the answer to the one before.
 	AnswerQuestions(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[AnswerQuestionsRequest, AnswerQuestionsResponse], error)
+	// Admit lets the caller's IP address through the firewall of this host's containers. The node sends no message,
+	// and ends the stream after a minute. The caller then calls again, as it does when the node restarts.
+	Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[AdmitResponse], error)
 	// Watch is two-way: the client says who it is and what it is interested in. It sends raw machines:
 	// before you route traffic by them, see Machine.routable.
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
@@ -422,9 +426,28 @@ func (c *regionServiceClient) AnswerQuestions(ctx context.Context, opts ...grpc.
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RegionService_AnswerQuestionsClient = grpc.BidiStreamingClient[AnswerQuestionsRequest, AnswerQuestionsResponse]
 
+func (c *regionServiceClient) Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[AdmitResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[7], RegionService_Admit_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[AdmitRequest, AdmitResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RegionService_AdmitClient = grpc.ServerStreamingClient[AdmitResponse]
+
 func (c *regionServiceClient) Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[7], RegionService_Watch_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[8], RegionService_Watch_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -437,7 +460,7 @@ type RegionService_WatchClient = grpc.BidiStreamingClient[WatchRequest, WatchRes
 
 func (c *regionServiceClient) WatchQuery(ctx context.Context, in *WatchQueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchQueryResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[8], RegionService_WatchQuery_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[9], RegionService_WatchQuery_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -633,6 +656,9 @@ type RegionServiceServer interface {
 	// AnswerQuestions is called by an edge at a node of its home. The node sends the questions of
 	// AskEdges, each after the answer to the one before.
 	AnswerQuestions(grpc.BidiStreamingServer[AnswerQuestionsRequest, AnswerQuestionsResponse]) error
+	// Admit lets the caller's IP address through the firewall of this host's containers. The node sends no message,
+	// and ends the stream after a minute. The caller then calls again, as it does when the node restarts.
+	Admit(*AdmitRequest, grpc.ServerStreamingServer[AdmitResponse]) error
 	// Watch is two-way: the client says who it is and what it is interested in. It sends raw machines:
 	// before you route traffic by them, see Machine.routable.
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
@@ -744,6 +770,9 @@ func (UnimplementedRegionServiceServer) ListEdges(context.Context, *ListEdgesReq
 }
 func (UnimplementedRegionServiceServer) AnswerQuestions(grpc.BidiStreamingServer[AnswerQuestionsRequest, AnswerQuestionsResponse]) error {
 	return status.Error(codes.Unimplemented, "method AnswerQuestions not implemented")
+}
+func (UnimplementedRegionServiceServer) Admit(*AdmitRequest, grpc.ServerStreamingServer[AdmitResponse]) error {
+	return status.Error(codes.Unimplemented, "method Admit not implemented")
 }
 func (UnimplementedRegionServiceServer) Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
@@ -1124,6 +1153,17 @@ func _RegionService_AnswerQuestions_Handler(srv interface{}, stream grpc.ServerS
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RegionService_AnswerQuestionsServer = grpc.BidiStreamingServer[AnswerQuestionsRequest, AnswerQuestionsResponse]
+
+func _RegionService_Admit_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(AdmitRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RegionServiceServer).Admit(m, &grpc.GenericServerStream[AdmitRequest, AdmitResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RegionService_AdmitServer = grpc.ServerStreamingServer[AdmitResponse]
 
 func _RegionService_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(RegionServiceServer).Watch(&grpc.GenericServerStream[WatchRequest, WatchResponse]{ServerStream: stream})
@@ -1507,6 +1547,11 @@ var RegionService_ServiceDesc = grpc.ServiceDesc{
 			Handler:       _RegionService_AnswerQuestions_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
+		},
+		{
+			StreamName:    "Admit",
+			Handler:       _RegionService_Admit_Handler,
+			ServerStreams: true,
 		},
 		{
 			StreamName:    "Watch",

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
+	"github.com/firebreak-dev/firebreak/internal/host/system/firewall"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/actor"
@@ -74,6 +75,7 @@ type Server struct {
 	Tables     *tablerestore.Restorer
 	Edges      *edgequery.Relay
 	Roster     *edgequery.Roster
+	Firewall   *firewall.Client
 
 	// Coverage tells how current this node's answers are.
 	Coverage func() *clusterv1.Coverage

@@ -50,4 +50,5 @@ var causes = map[regionv1.ProblemKind]alarm.Cause{
 	regionv1.ProblemKind_PROBLEM_KIND_MISSING:      alarm.MachinesMissing,
 	regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY:     alarm.MachinesUnsteady,
 	regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS: alarm.PortsReused,
+	regionv1.ProblemKind_PROBLEM_KIND_PORTS_OPEN:   alarm.PortsOpen,
 }

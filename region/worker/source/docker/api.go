@@ -23,6 +23,7 @@ type summary struct {
 	Ports  []struct {
 		IP         string
 		PublicPort int
+		Type       string // "tcp" or "udp"
 	}
 	NetworkSettings struct{ Networks map[string]network }
 }

@@ -187,11 +187,12 @@ func (f *fake) list() (all []object) {
 
 // listedPorts returns the published ports of a container as the list has them.
 func listedPorts(c object) (ports []object) {
-	for _, published := range c["NetworkSettings"].(object)["Ports"].(object) {
+	for key, published := range c["NetworkSettings"].(object)["Ports"].(object) {
+		_, protocol, _ := strings.Cut(key, "/")
 		bindings, _ := published.([]any)
 		for _, b := range bindings {
 			number := json.Number(b.(object)["HostPort"].(string))
-			ports = append(ports, object{"IP": b.(object)["HostIp"], "PublicPort": number})
+			ports = append(ports, object{"IP": b.(object)["HostIp"], "PublicPort": number, "Type": protocol})
 		}
 	}
 	return ports

@@ -33,7 +33,7 @@ func (s *site) refuseSecret() {
 func (s *site) callDatabase() {
 	const wget = "docker compose exec -T web wget -qO- http://redis.firebreak.internal:6379/ 2>&1"
 	s.await(s.iad.Host, wget+" || true", "refused")
-	id := s.paste(s.fra.Host, s.guide.database, "6379:6379", "6379:8080", "IMAGE", s.image(s.fra, "redis", v1))
+	id := s.paste(s.fra.Host, s.guide.database, "PRIVATE_IP", s.fra.IP, "6379:6379", "6379:8080", "IMAGE", s.image(s.fra, "redis", v1))
 	s.await(s.iad.Host, wget, "redis fra/")
 	run(s.t, s.fra.Host, "docker rm -f "+id)
 }
