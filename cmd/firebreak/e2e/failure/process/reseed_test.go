@@ -231,6 +231,14 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 			// A reseeded node is not ready until its workers have spoken.
 			f.must(append([]string{"machine", "reconcile", "-f", file}, f.at(worker)...)...)
 		}
+		f.step("the daemon of w1 has withdrawn what has ended", func() error {
+			r := f.run(append([]string{"machine", "list", "--worker", "w1"}, at...)...)
+			if !strings.Contains(r.Out, "stays.w1.iad") || strings.Contains(r.Out, "ends.w1.iad") {
+				return fmt.Errorf("%v", r)
+			}
+			return nil
+		})
+		f.mustAt("iad/w1", "machine", "confirm") // its daemon knows nothing of m1
 	}
 	f.step("the region waits for its workers", f.onlyAlarm("reseed-settling", "was reseeded"))
 	speak()

@@ -17,12 +17,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	fleetnames "github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// shop is an app with real programs in iad, on two workers. That of w1 runs the worker daemon. That of w3 has
-// had a daemon of its own, which is down. After the checkpoint, one program of each ends, and another app
+// shop is an app with real programs in iad, on two workers. w1 runs the worker daemon. The machines of w3 are
+// published by hand. After the checkpoint, one program of each ends, and another app
 // takes its port.
 type shop struct {
 	f        *fleet
@@ -45,17 +44,12 @@ func (f *fleet) openShop() *shop {
 	s.w1.Write(t, "worker.toml", fmt.Sprintf("socket = %q\naddress = %q\nadmin = %q\n[files]\ndir = %q\n", s.w1.Socket(), f.host, f.address(), s.w1.Path("services")))
 	s.w1.Launch(t, "worker", s.w1.RoleCommand("worker"))
 
-	ctx, leave := context.WithCancel(t.Context())
-	defer leave()
-	_, err := s.w3.DialNode(t).Instructions(ctx, &regionv1.InstructionsRequest{Client: "test"})
-	harness.Check(t, err)
 	for _, name := range []string{"far-stays", "far-ends"} {
 		f.mustAt("iad/w3", "machine", "publish", name, "--app", "shop", "--address", f.host, "--port", strconv.Itoa(s.programs[name].Port))
 	}
-	f.step("w1 has all of shop, and knows of the daemon of w3", func() error {
-		const sql = `SELECT 'rows=' || ((SELECT count(*) FROM fleet_current WHERE app = 'shop' AND state = 'started') +
-			(SELECT count(*) FROM fleet_workers WHERE instr(capacity, '"daemon":true')))`
-		if r := f.run(append([]string{"sql", sql}, f.at("iad/w1")...)...); !strings.Contains(r.Out, "rows=5") {
+	f.step("w1 has all of shop", func() error {
+		const sql = `SELECT 'rows=' || count(*) FROM fleet_current WHERE app = 'shop' AND state = 'started'`
+		if r := f.run(append([]string{"sql", sql}, f.at("iad/w1")...)...); !strings.Contains(r.Out, "rows=4") {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
