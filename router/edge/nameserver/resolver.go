@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
@@ -45,14 +46,11 @@ func newResolver(cfg Resolver, z *zone, self netip.AddrPort, log *slog.Logger) *
 	}
 }
 
-// sharedAddresses is the range of RFC 6598, which some container networks use.
-var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
-
 // serves reports whether a client is answered, so that this is no open resolver. The internet cannot
 // reach a link-local address, so on that one containers may have any address.
 func (r *resolver) serves(client netip.Addr) bool {
 	client = client.Unmap()
-	return r.proxy.IsLinkLocalUnicast() || client == r.proxy || !client.IsGlobalUnicast() || client.IsPrivate() || sharedAddresses.Contains(client)
+	return r.proxy.IsLinkLocalUnicast() || client == r.proxy || !client.IsGlobalUnicast() || endpoint.IsPrivate(client)
 }
 
 // parse is zone.parse without the names for pools.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/system/firewall"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -115,9 +115,5 @@ func (g *Guard) Problems() []worker.Problem {
 }
 
 func hasPublicAddress() bool {
-	all, _ := net.InterfaceAddrs() // none after an error
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
-		prefix, err := netip.ParsePrefix(a.String())
-		return err == nil && !endpoint.IsPrivate(prefix.Addr())
-	})
+	return slices.ContainsFunc(network.OwnIPs(), func(ip netip.Addr) bool { return !endpoint.IsPrivate(ip) })
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -49,7 +50,7 @@ func (l Layout) explain(a Address, links []link) []string {
 		notes = append(notes, fmt.Sprintf("this host also has %s; to change the address, run: %s",
 			strings.Join(others, ", "), fleet.Command(l.Words("join", "--address", suggested)...)))
 	}
-	if own.IsGlobalUnicast() && !isPrivate(own) {
+	if own.IsGlobalUnicast() && !endpoint.IsPrivate(own) {
 		notes = append(notes, a.Host+" is a public address; requests between regions are not encrypted without a private network: "+
 			"see docs/guides/two-providers.md")
 	}

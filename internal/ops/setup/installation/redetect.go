@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -58,7 +59,7 @@ func redetect(lost, path string, f config.File) (Address, bool) {
 			if len(others) == 0 && globalIsDetected(path) { // init has taken the address of the default route
 				return to, true
 			}
-			return to, !isPrivate(old) || sameSubnet(old, ip) || anyAnswers(ip, others)
+			return to, !endpoint.IsPrivate(old) || sameSubnet(old, ip) || anyAnswers(ip, others)
 		}
 	}
 	return Address{}, false
@@ -67,7 +68,7 @@ func redetect(lost, path string, f config.File) (Address, bool) {
 // mayReplace reports whether a process may move to an address by itself. While a private network is
 // still down, the default route leads to a public address, where no machine should be published.
 func mayReplace(old, ip netip.Addr) bool {
-	return ip.IsGlobalUnicast() && ip.Is4() == old.Is4() && (isPrivate(ip) || !isPrivate(old))
+	return ip.IsGlobalUnicast() && ip.Is4() == old.Is4() && (endpoint.IsPrivate(ip) || !endpoint.IsPrivate(old))
 }
 
 // globalIsDetected reports whether the directory of path has a global node with a detected address.
@@ -95,11 +96,6 @@ func anyAnswers(from netip.Addr, targets []string) bool {
 	}
 	return false
 }
-
-// sharedSpace is the address space of RFC 6598, which Tailscale and some clouds use.
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
-
-func isPrivate(ip netip.Addr) bool { return ip.IsPrivate() || sharedSpace.Contains(ip) }
 
 func globalsOf(f config.File) []string {
 	switch f := f.(type) {
