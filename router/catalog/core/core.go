@@ -159,7 +159,7 @@ func New(locality string) *Core {
 	c.Scope = &Scope{c: c}
 	c.Probes = &Probes{c: c}
 	c.spills = spills{c: c, byApp: map[string]spill{}}
-	c.homeAddresses = homeAddresses{c: c, users: map[[16]byte]users{}}
+	c.homeAddresses = homeAddresses{c: c, users: map[uint64]users{}}
 	c.TryRows(trial.Config{})
 	return c
 }

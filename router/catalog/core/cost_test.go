@@ -219,7 +219,9 @@ func BenchmarkFirstLoad(b *testing.B) {
 			l := &large{shape: s}
 			var messages []*routerv1.WatchResponse
 			for i := range machines {
-				m := in([]string{"iad", "ams"}[i/apps%2], l.machine(i%60_000))
+				region := i / apps % 2
+				m := in([]string{"iad", "ams"}[region], l.machine(i%60_000))
+				m.GetMachine().Addresses[0] = fmt.Sprintf("10.%d.%d.%d", region, i%60_000>>8, i%60_000&255) // the regions share none
 				m.App = fmt.Sprint("app-", i%apps)
 				messages = append(messages, m)
 			}

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+
+	"github.com/zeebo/xxh3"
 )
 
 // homeAddresses finds the addresses that the home shares with a foreign machine. It counts who has each
@@ -12,16 +14,22 @@ import (
 type homeAddresses struct {
 	c     *Core
 	hosts []netip.Addr
-	users map[[16]byte]users // no value is zero
+	users map[uint64]users // by hashAddress; no value is zero
 
 	shared   map[netip.Addr][]string // as in endpoint.Place.HomeAddresses; never modified
 	outdated bool                    // shared may have changed
 }
 
 // users counts the home's hosts and machines at one address, and the foreign machines there.
-type users struct{ hosts, home, abroad int32 }
+type users struct{ home, abroad int32 }
 
-func (u users) isShared() bool { return u.abroad > 0 && u.hosts+u.home > 0 }
+func (u users) isShared() bool { return u.home > 0 && u.abroad > 0 }
+
+// hashAddress saves memory. A collision would only add another address of the home to homeAddresses.shared.
+func hashAddress(address netip.Addr) uint64 {
+	b := address.As16()
+	return xxh3.Hash(b[:])
+}
 
 // SetHosts takes the addresses of the home's hosts. They count whether or not the catalog has a machine there.
 func (h *Home) SetHosts(hosts []netip.Addr) {
@@ -30,10 +38,10 @@ func (h *Home) SetHosts(hosts []netip.Addr) {
 		return
 	}
 	for _, address := range hosts {
-		addresses.add(address, users{hosts: +1})
+		addresses.add(address, users{home: +1})
 	}
 	for _, address := range addresses.hosts {
-		addresses.add(address, users{hosts: -1})
+		addresses.add(address, users{home: -1})
 	}
 	addresses.hosts = hosts
 }
@@ -70,15 +78,15 @@ func (h *homeAddresses) add(address netip.Addr, change users) {
 	if address.IsLoopback() { // it has a rule of its own
 		return
 	}
-	before := h.users[address.As16()]
-	after := users{before.hosts + change.hosts, before.home + change.home, before.abroad + change.abroad}
+	key := hashAddress(address)
+	before := h.users[key]
+	after := users{before.home + change.home, before.abroad + change.abroad}
 	if after == (users{}) {
-		delete(h.users, address.As16())
+		delete(h.users, key)
 	} else {
-		h.users[address.As16()] = after
+		h.users[key] = after
 	}
-	changesHands := change.hosts != 0 || change.home != 0 && after.hosts == 0
-	h.outdated = h.outdated || before.isShared() != after.isShared() || after.isShared() && changesHands
+	h.outdated = h.outdated || before.isShared() != after.isShared() || after.isShared() && change.home != 0
 }
 
 // update renews shared. If that changes it, which is rare, all apps choose again.
@@ -96,11 +104,6 @@ func (h *homeAddresses) update() {
 
 func (h *homeAddresses) findShared() map[netip.Addr][]string {
 	shared := map[netip.Addr][]string{}
-	for key, u := range h.users { // in any order
-		if u.isShared() {
-			shared[netip.AddrFrom16(key).Unmap()] = nil
-		}
-	}
 	for _, name := range slices.Sorted(maps.Keys(h.c.apps)) {
 		p := h.c.apps[name].parts[h.c.Place.Home]
 		if p == nil {
@@ -108,10 +111,15 @@ func (h *homeAddresses) findShared() map[netip.Addr][]string {
 		}
 		for _, cl := range p.claims {
 			for address := range heldBy(cl.data).addresses() {
-				if u := h.users[address.As16()]; u.isShared() && u.hosts == 0 {
+				if h.users[hashAddress(address)].isShared() {
 					shared[address] = slices.Compact(append(shared[address], name))
 				}
 			}
+		}
+	}
+	for _, address := range h.hosts {
+		if h.users[hashAddress(address)].isShared() {
+			shared[address] = nil
 		}
 	}
 	return shared
