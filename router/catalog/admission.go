@@ -15,12 +15,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-const (
-	nodePort = 7401
-
-	// maxAdmissions bounds the connections to hosts with a firewall.
-	maxAdmissions = 4096
-)
+const nodePort = 7401
 
 // showGuardedHosts passes the hosts that have a firewall to askForAdmission. It replaces a list that still waits.
 func (c *Client) showGuardedHosts() {
@@ -32,7 +27,7 @@ func (c *Client) showGuardedHosts() {
 	case <-c.guarded:
 	default:
 	}
-	c.guarded <- hosts[:min(len(hosts), maxAdmissions)]
+	c.guarded <- hosts
 }
 
 // askForAdmission calls the node of each host that has a firewall, until ctx ends. The call goes to the address of the

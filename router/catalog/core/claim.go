@@ -105,7 +105,7 @@ func (c *Core) claimOf(region string, m *regionv1.Machine, decoded *endpoint.Dec
 	if m.GetDisplacedBy() != "" {
 		flags |= flagDisplaced
 	}
-	if c.guarded.note(m) {
+	if c.guarded.note(region, m) {
 		flags |= flagGuarded
 	}
 	asleep := decoded.Asleep

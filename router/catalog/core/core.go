@@ -19,6 +19,7 @@ package core
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -158,6 +159,7 @@ func New(locality string) *Core {
 	c.Routes = &Routes{c: c, table: &route.Table{}, claims: map[string]appClaims{}}
 	c.Scope = &Scope{c: c}
 	c.Probes = &Probes{c: c}
+	c.guarded.hosts = map[string]map[netip.Addr]bool{}
 	c.spills = spills{c: c, byApp: map[string]spill{}}
 	c.homeAddresses = homeAddresses{c: c, users: map[uint64]users{}}
 	c.TryRows(trial.Config{})

@@ -35,3 +35,18 @@ func TestAProxyAsksThePublicHostsOfDockerForAdmission(t *testing.T) {
 	}
 	want(restarted, 0, "[192.0.2.1] true")
 }
+
+func TestABadRegionCrowdsOutNoOtherRegionsAdmission(t *testing.T) {
+	docker := func(m *regionv1.Machine) { m.Metadata = `{"firebreak":{"source":"docker"}}` }
+	c := served()
+	c.Place.Home = "iad"
+	c.Place.Failover = []string{"ams", "fra"}
+	for i := range 5000 {
+		c.Step(in("ams", machine(fmt.Sprint("bad", i), fmt.Sprintf("2001:db8::%x", i+1), docker)), now)
+	}
+	c.feed(in("fra", machine("good", "2001:db8:1::1", docker)), in("syd", machine("unused", "2001:db8:2::1", docker)))
+	hosts, _ := c.GuardedHosts(now)
+	if last := hosts[len(hosts)-1].String(); len(hosts) != 513 || last != "2001:db8:1::1" {
+		t.Errorf("the proxy calls %d hosts, up to %s; want 512 of ams, and that of fra", len(hosts), last)
+	}
+}

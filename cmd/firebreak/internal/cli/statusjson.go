@@ -74,5 +74,6 @@ map_age_ms | how long the edge's proxy has been using outdated routes
 closed_paths | one object for each region whose apps it cannot reach:
   region, app, worker, address | the machine that it tried last
   refused | true if the connection was refused; false if nothing answered
+  host_answers | true if another port of that host is open, so only this machine is at fault; else absent
   cause | clear-text or home-address if the edge itself refuses the address; else absent
 `

@@ -64,7 +64,7 @@ func Assess(f Facts) Report {
 	}
 	r.assessOperators(f)
 	r.assessSingle(f.Processes, alarm.RoleGlobal, SingleGlobal, "global node", "joins, renewals, revocations and region drains")
-	r.assessSingle(f.Processes, alarm.RoleRouter, SingleRouter, "router", "queries across regions, and proxies' updates from other regions. A reboot there can then send requests to the wrong app")
+	r.assessSingle(f.Processes, alarm.RoleRouter, SingleRouter, "router", "queries across regions, and proxies' updates from other regions")
 	regions := map[string][]statussurvey.Process{}
 	for _, p := range f.Processes {
 		if p.Role == alarm.RoleRegion {

@@ -9,11 +9,14 @@ const atOnce = 100; // rows of the view, until all are asked for
 const alive = e => e.state === 'alive';
 const unknown = () => h('span', {class: 'quiet'}, 'unknown');
 
+// closedRegions leaves out a closed port that is one machine's fault.
+const closedRegions = e => [...new Set((e.closed_paths ?? []).filter(p => !p.host_answers).map(p => p.region))];
+
 // rank puts the edges that need attention first.
-const rank = e => !alive(e) ? 0 : e.reason || !e.ready || e.closed_paths ? 1 : e.map_age_ms > 0 ? 2 : 3;
+const rank = e => !alive(e) ? 0 : e.reason || !e.ready || closedRegions(e).length > 0 ? 1 : e.map_age_ms > 0 ? 2 : 3;
 const sorted = list => [...list].sort((a, b) => rank(a) - rank(b) || inOrder(a.name, b.name));
 
-const closedPaths = e => e.closed_paths && `cannot reach the apps in ${e.closed_paths.map(p => p.region).join(', ')}`;
+const closedPaths = e => closedRegions(e).length > 0 && `cannot reach the apps in ${closedRegions(e).join(', ')}`;
 
 function stateOf(e) {
   if (e.state === 'joining') return state('doubt', 'joining');
