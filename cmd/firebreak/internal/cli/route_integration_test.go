@@ -17,7 +17,8 @@ func claimsAreRefused(t *testing.T, shared *stage) {
 	abroad := *home
 	abroad.region = "ams"
 	publish := func(region, id, app, label string) {
-		f.workers[region].says("publish "+id+" --app "+app+" --address 10.0.0.1 --port http=80 --port admin=81 --route "+label, 0)
+		address := map[string]string{"iad": "10.0.0.1", "ams": "10.1.0.1"}[region]
+		f.workers[region].says("publish "+id+" --app "+app+" --address "+address+" --port http=80 --port admin=81 --route "+label, 0)
 	}
 	waits := func(line string, want func(outcome) bool) { home.me.sees(want, words(line)...) }
 	publish("iad", "m1", "a", "a.test=http")
