@@ -29,12 +29,14 @@ type Traefik struct {
 type TraefikPool struct {
 	Name, App, Protocol string
 	Endpoints           []Endpoint
+	Down                bool // always false; a template that a user has edited may read it
 }
 
 // TraefikRouter is a route that some public listener serves.
 type TraefikRouter struct {
 	Name, Pool  string // as in Route
 	Wildcard    bool
+	Down        bool     // as in TraefikPool
 	Orders      bool     // it needs the certificate resolver now
 	Secure      bool     // it is served with TLS
 	Middlewares []string // their names, in order
