@@ -85,7 +85,8 @@ type Config struct {
 	// from routers and nodes, and saves them in Dir. So only a first start without a router needs them.
 	HomeNodes []string
 
-	// HomeTLS replaces TLS for the nodes of Home. Set it if TLS verifies peers itself, and accepts only routers.
+	// HomeTLS replaces TLS for region nodes: those of Home, and those of Docker hosts with public addresses. Set it if
+	// TLS verifies peers itself, and accepts only routers.
 	HomeTLS *tls.Config
 
 	AliveWithin time.Duration // usual limit of Alive; zero means 250 ms, and 5 s is the most

@@ -1,6 +1,7 @@
 package configcheck
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -23,7 +24,8 @@ func checkFirewall(ctx context.Context, f *config.Worker, path string) error {
 		if err != nil {
 			return nil // the file is checked on another host
 		}
-		address, _, _ = net.SplitHostPort(node.(*config.Region).GRPC.Advertise)
+		grpc := node.(*config.Region).GRPC
+		address, _, _ = net.SplitHostPort(cmp.Or(grpc.Advertise, grpc.Listen))
 	}
 	if err := exposure.CheckRestart(ctx, f, address, firewall.Saved); err != nil {
 		return fmt.Errorf("this file is well-formed, but do not restart the worker daemon yet: %w", err)

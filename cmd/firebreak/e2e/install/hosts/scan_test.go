@@ -97,7 +97,7 @@ func TestAStrangerFindsNoContainerInTheREADMEsFleet(t *testing.T) {
 
 	t.Log("status names a host without nft, and config check stops the first restart that would close the ports")
 	run(t, docker.Host, "mv /usr/sbin/nft /usr/sbin/nft.away")
-	w.await(w.first, "firebreak status", "iad-1 cannot close the random ports", "install the package nftables")
+	w.await(w.first, "! firebreak status", "iad-1 cannot close the random ports", "install the package nftables")
 	run(t, docker.Host, "mv /usr/sbin/nft.away /usr/sbin/nft; systemctl stop firebreak-worker; /usr/lib/firebreak/firewall off")
 	const check = "firebreak config check /etc/firebreak/worker.toml"
 	find(t, run(t, docker.Host, "! "+check+" 2>&1"), "(?s)("+iad.edge.IP+".*private_networks = )")
