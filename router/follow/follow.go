@@ -122,6 +122,7 @@ type Region[A App[R], R Row] struct {
 	Memory
 	doubts map[*Marks]*doubts[A, R]
 	rivals rivals[A]
+	lacked map[*Marks]map[Key]claim.Position // see AsOf; unlike the doubts, it outlasts a change of source
 }
 
 // doubts has the machines of an app on which the source and the reader differ.
@@ -194,9 +195,7 @@ func (r *Region[A, R]) Put(app A, k Key, row R, at claim.Position) {
 		r.doubtsOf(app).set(k, w)
 		return
 	}
-	if d != nil {
-		delete(d.words, k)
-	}
+	r.resolve(app, k)
 	if !source.Ready && !source.Relays {
 		r.noteTenant(app, k, row)
 	}
@@ -211,9 +210,7 @@ func (r *Region[A, R]) Gone(app A, k Key, at claim.Position, ended bool) {
 		}
 		return
 	}
-	if d := r.doubts[app.Marks()]; d != nil {
-		delete(d.words, k)
-	}
+	r.resolve(app, k)
 	app.Marks().raise(k.Worker, at)
 	if !at.IsKnown() {
 		app.Marks().spend(k.Worker)
@@ -243,14 +240,36 @@ func (r *Region[A, R]) review(d *doubts[A, R]) {
 		w := d.words[k]
 		switch {
 		case w.present && judgeRow(d.app, k, w, source), !w.present && judgeAbsence(d.app, k, w.at, source):
-			delete(d.words, k)
+			r.resolve(d.app, k)
 		case !w.present && !source.Ready && !source.Relays:
+			r.noteLacked(d.app, k, w.at)
 			r.noteUnlisted(d.app, k)
 		}
 	}
 	d.app.Marks().forgetOldest(d.app.Keys())
 	if len(d.words) == 0 {
 		delete(r.doubts, d.app.Marks())
+	}
+}
+
+// resolve ends all doubt about a machine.
+func (r *Region[A, R]) resolve(app A, k Key) {
+	if d := r.doubts[app.Marks()]; d != nil {
+		delete(d.words, k)
+	}
+	delete(r.lacked[app.Marks()], k)
+}
+
+// noteLacked keeps the mark from before the first source that has lacked a machine.
+func (r *Region[A, R]) noteLacked(app A, k Key, mark claim.Position) {
+	if r.lacked == nil {
+		r.lacked = map[*Marks]map[Key]claim.Position{}
+	}
+	if r.lacked[app.Marks()] == nil {
+		r.lacked[app.Marks()] = map[Key]claim.Position{}
+	}
+	if _, found := r.lacked[app.Marks()][k]; !found {
+		r.lacked[app.Marks()][k] = mark
 	}
 }
 
@@ -283,6 +302,29 @@ func (r *Region[A, R]) IsDoubted(app A, k Key) bool {
 	return found
 }
 
+// AsOf returns the position at which the reader knows a machine. That is its worker's mark, unless a source
+// has lacked the machine: it may have ended before the rows that have raised the mark since.
+func (r *Region[A, R]) AsOf(app A, k Key) claim.Position {
+	if at, found := r.lacked[app.Marks()][k]; found {
+		return at
+	}
+	return app.Marks().Of(k.Worker)
+}
+
+// Points returns for each worker the position at which the reader knows all its machines of an app.
+func (r *Region[A, R]) Points(app A) []*clusterv1.Point {
+	if len(r.lacked[app.Marks()]) == 0 {
+		return app.Marks().Points()
+	}
+	known := Marks{sorted: slices.Clone(app.Marks().sorted)}
+	for k := range app.Keys() {
+		if at := r.AsOf(app, k); at.Before(known.Of(k.Worker)) {
+			known.find(k.Worker).at = at
+		}
+	}
+	return known.Points()
+}
+
 // Drop must be called when the reader drops an app's store. ended says that the app has left the region.
 func (r *Region[A, R]) Drop(app A, ended bool) {
 	if ended {
@@ -291,5 +333,6 @@ func (r *Region[A, R]) Drop(app A, ended bool) {
 		}
 	}
 	delete(r.doubts, app.Marks())
+	delete(r.lacked, app.Marks())
 	r.remember(app.Name(), *app.Marks())
 }

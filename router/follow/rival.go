@@ -66,7 +66,7 @@ func (r *Region[A, R]) displaceAt(s evidence.Socket) {
 	}
 	for _, u := range r.rivals.unlisted[s] {
 		if by.app != u.app.Name() && by.worker != u.key.Worker && r.IsDoubted(u.app, u.key) {
-			delete(r.doubts[u.app.Marks()].words, u.key)
+			r.resolve(u.app, u.key)
 			u.app.Marks().spend(u.key.Worker)
 			u.app.Remove(u.key, true)
 		}

@@ -65,7 +65,7 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 // machineEvent returns the present state of a machine, as a subscriber gets it.
 func (r *Region) machineEvent(it *interest, sub Subscriber, k Key) Event {
 	m, newest, onTrial := r.shown(it, sub, k)
-	e := Event{App: it.app, Kind: Upsert, Key: k, Machine: m, AsOf: it.marks.Of(k.Worker), OnTrial: onTrial}
+	e := Event{App: it.app, Kind: Upsert, Key: k, Machine: m, AsOf: r.follower.AsOf(store{r, it}, k), OnTrial: onTrial}
 	switch {
 	case newest == packed.None:
 		e.Kind = Gone
@@ -95,7 +95,7 @@ func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *
 		status.Part = r.stale(-1, "its machines are still being sent")
 		status.Pending = true
 	case !isLive && it.whole && it.open && r.gateway.status.Withheld == 0:
-		status.Positions = it.marks.Points()
+		status.Positions = r.follower.Points(store{r, it})
 	}
 	if unsynced && wait.Hidden > 0 && !status.Pending {
 		events = r.appendHeld(events, sub, it)

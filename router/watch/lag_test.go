@@ -218,3 +218,37 @@ func TestPositionsProveTheEndsThatASubscriberMissedWhileNoGatewayIsReady(t *test
 		t.Errorf("got %+v, want a reset, machine b and the position of the end", events)
 	}
 }
+
+// A subscriber that has seen b end at 6 would otherwise take it back.
+func TestAKeptMachineDoesNotGetThePositionOfItsWorkersLaterRows(t *testing.T) {
+	g := newGateways(t)
+	g.connect(true, 5, "a@x", "b@x")
+	g.connect(false, 4) // its status has overtaken its list
+	g.publish(7, "a@y")
+	g.connect(false, 4) // and so has the next one's
+	g.publish(7, "a@y")
+	g.Add(2, "web", at(0))
+	events, _ := g.Drain(nil, 2, all, at(0))
+	got := map[string]uint64{}
+	for _, e := range events {
+		if e.Kind == watch.Upsert {
+			got[string(e.Key.ID)] = e.AsOf.Sequence
+		}
+		for _, p := range e.Positions {
+			got["all"] = p.GetVersion()
+		}
+	}
+	if want := map[string]uint64{"a": 7, "b": 5, "all": 5}; !maps.Equal(got, want) {
+		t.Errorf("the positions are %v, want %v", got, want)
+	}
+
+	if saved := g.Save().Apps; len(saved) != 1 || len(saved[0].Machines) != 1 {
+		t.Errorf("it saves %+v, want only machine a", saved)
+	}
+
+	g.sendStatus() // it proves the end
+	events, _ = g.Drain(nil, 2, all, at(0))
+	if positions := events[len(events)-1].Positions; len(positions) != 1 || positions[0].GetVersion() != 7 {
+		t.Errorf("after the end: %+v", events)
+	}
+}

@@ -125,7 +125,11 @@ func (r *Region) lastMachines(it *interest) LastKnown {
 	}
 	l.Machines = make([]packed.Machine, 0, it.machines.len())
 	for e := range it.machines.all() {
-		if m, _ := r.Gate.Shown(0, it.app, keyOf(e.Machine), e.Machine); m != packed.None {
+		k := keyOf(e.Machine)
+		if r.follower.AsOf(store{r, it}, k).Before(it.marks.Of(k.Worker)) {
+			continue // the saved mark would vouch for it
+		}
+		if m, _ := r.Gate.Shown(0, it.app, k, e.Machine); m != packed.None {
 			l.Machines = append(l.Machines, m)
 			l.Untried = l.Untried || e.Untried
 		}

@@ -108,6 +108,9 @@ func (s store) Remove(k Key, ended bool) {
 	for _, sub := range s.it.subscribers {
 		r.outboxes.change(s.it, sub, k, ended)
 	}
+	if !r.Live() {
+		r.queueStatus(s.it, s.it.subscribers) // the machine may have held back the positions
+	}
 	r.announceHeld(s.it)
 }
 
