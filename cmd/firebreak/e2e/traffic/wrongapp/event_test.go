@@ -19,6 +19,9 @@ type event struct {
 
 var events = []event{
 	{"a deploy", nil, (*life).deploy},
+	{"a deploy at a port of Docker's choice", nil, (*life).deployContainer},
+	{"a machine is published by hand", nil, func(l *life, h *host) { l.deployIn(h, nil) }},
+	{"Docker restarts", nil, (*life).restartDocker},
 	{"a machine ends, and later a private program takes its port", hasMachine, (*life).retire},
 	{"a machine ends, and later a private program takes its port", hasMachine, (*life).retire},
 	{"another app takes a machine's port at once", hasMachine, (*life).reuse},
@@ -35,6 +38,7 @@ var events = []event{
 	{"a source dies or returns", nil, (*life).toggleSource},
 	{"a source restarts, and forgets its machines", nil, (*life).forget},
 	{"the router restarts", nil, (*life).restartRouter},
+	{"the router stops, until the life waits for the catalogs", nil, func(l *life, _ *host) { l.stopRouter() }},
 	{"all our processes in the region stop and start", nil, (*life).restartAll},
 	{"its processes and sources recover", nil, (*life).recoverHost},
 }
@@ -55,8 +59,15 @@ func (l *life) otherApp(than string) string {
 	return pick(l, slices.DeleteFunc(slices.Clone(lifeApps), func(app string) bool { return app == than }))
 }
 
-// deploy starts a machine on a socket without one. If there is none, a machine ends first.
-func (l *life) deploy(h *host) {
+func (l *life) deploy(h *host) { l.deployIn(h, pick(l, h.sources)) }
+
+func (l *life) deployContainer(h *host) {
+	l.runContainer(h, pick(l, lifeApps), l.newName("m"))
+	l.relist(h)
+}
+
+// deployIn starts a machine on a fixed socket without one. If there is none, a machine ends first.
+func (l *life) deployIn(h *host, s *source) *claim {
 	free := slices.DeleteFunc(slices.Clone(h.sockets), func(s netip.AddrPort) bool {
 		return l.programs[s] != nil && l.programs[s].app != private
 	})
@@ -65,15 +76,16 @@ func (l *life) deploy(h *host) {
 	}
 	socket := pick(l, free)
 	l.end(socket)
-	l.start(h, pick(l, h.sources), route{pick(l, lifeApps), l.newName("m"), socket})
+	c := l.start(h, s, route{pick(l, lifeApps), l.newName("m"), socket})
 	l.relist(h)
+	return c
 }
 
 func (l *life) retire(h *host) {
 	socket := pick(l, l.running(h)).socket
 	l.end(socket)
 	l.relist(h)
-	l.settle()
+	l.step()
 	l.programs[socket] = listen(l.t, private, private, socket)
 }
 
@@ -94,6 +106,7 @@ func (l *life) intrude(h *host) {
 // reboot takes the traffic from the machines while they still run, as the host's shutdown does.
 func (l *life) reboot(h *host) {
 	if h.node != nil {
+		l.step()
 		for _, c := range l.running(h) {
 			l.release(c)
 		}
@@ -103,8 +116,8 @@ func (l *life) reboot(h *host) {
 		})
 		_, err := h.node.EndBoot(l.t.Context(), &regionv1.EndBootRequest{Shutdown: true})
 		harness.Check(l.t, err)
-		for _, c := range slices.Clone(l.claims) {
-			if c.host == h {
+		for _, c := range l.claims {
+			if l.waits && c.host == h && !c.isByHand() {
 				l.disprove(c, byShutdown)
 			}
 		}
@@ -119,14 +132,15 @@ func (l *life) powerOff(h *host) []*claim {
 	ran := l.running(h)
 	h.killNode()
 	h.stopDaemon()
-	for _, socket := range h.sockets {
+	for _, socket := range l.socketsOf(h) {
 		l.end(socket)
 	}
 	return ran
 }
 
-// cutPower brings the host back with each machine on the next port, and private programs on the
-// others. So no port is closed, and the sources are the last to answer: only the boot is evidence.
+// cutPower brings the host back with private programs on its fixed ports. So none of them is closed, and the
+// sources are the last to answer: only the boot is evidence. Then each container gets a fresh port, and each
+// other machine of a source the next fixed one. A machine that was published by hand has its own port again.
 func (l *life) cutPower(h *host) { l.powerOn(h, l.powerOff(h)) }
 
 func (l *life) powerOn(h *host, ran []*claim) {
@@ -134,14 +148,26 @@ func (l *life) powerOn(h *host, ran []*claim) {
 	for _, s := range h.sources {
 		s.kill()
 	}
-	l.openPrivately(h)
+	h.docker.restart()
+	for _, c := range ran {
+		if c.isByHand() {
+			l.end(c.socket)
+			l.programs[c.socket] = listen(l.t, c.app, c.machine, c.socket)
+			c.ended = false
+		}
+	}
+	l.openPrivately(h.sockets)
 	h.startNode()
 	h.startDaemon()
-	l.settle()
-	for _, c := range ran {
-		next := h.socketAfter(c.socket)
-		l.end(next)
-		l.start(h, c.source, route{c.app, c.machine, next})
+	l.step()
+	for _, c := range shuffle(l, ran) {
+		if c.atDockersPort {
+			l.runContainer(h, c.app, c.machine)
+		} else if !c.isByHand() {
+			next := h.socketAfter(c.socket)
+			l.end(next)
+			l.start(h, c.source, route{c.app, c.machine, next})
+		}
 	}
 	l.relist(h)
 	for _, s := range h.sources {
@@ -151,9 +177,20 @@ func (l *life) powerOn(h *host, ran []*claim) {
 	}
 }
 
-// openPrivately starts a private program on each closed port of a host.
-func (l *life) openPrivately(h *host) {
-	for _, socket := range h.sockets {
+// socketsOf returns the fixed sockets of a host, and all others that its IP address has had.
+func (l *life) socketsOf(h *host) []netip.AddrPort {
+	sockets := slices.Clone(h.sockets)
+	for _, c := range l.claims {
+		if c.socket.Addr() == h.grpc.Addr() && !slices.Contains(sockets, c.socket) {
+			sockets = append(sockets, c.socket)
+		}
+	}
+	return sockets
+}
+
+// openPrivately starts a private program on each of some ports that is closed.
+func (l *life) openPrivately(sockets []netip.AddrPort) {
+	for _, socket := range sockets {
 		if l.programs[socket] == nil {
 			l.programs[socket] = listen(l.t, private, private, socket)
 		}
@@ -173,7 +210,11 @@ func (l *life) replace(old *host) {
 	h := l.newHost(append([]netip.AddrPort{old.gossip, old.grpc}, old.sockets...))
 	l.hosts[slices.Index(l.hosts, old)] = h
 	for _, c := range ran {
-		l.start(h, pick(l, h.sources), route{l.otherApp(c.app), l.newName("m"), c.socket})
+		if c.atDockersPort {
+			l.runContainer(h, l.otherApp(c.app), l.newName("m"))
+		} else {
+			l.start(h, pick(l, h.sources), route{l.otherApp(c.app), l.newName("m"), c.socket})
+		}
 	}
 	l.relist(h)
 	h.startNode()
@@ -226,7 +267,7 @@ func (l *life) forget(h *host) {
 		c.forgotten = c.forgotten || c.source == s
 	}
 	l.relist(h)
-	l.settle()
+	l.step()
 	s.revive()
 }
 

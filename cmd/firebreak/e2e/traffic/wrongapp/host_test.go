@@ -34,8 +34,9 @@ type host struct {
 	life         *life
 	name         string
 	gossip, grpc netip.AddrPort
-	sockets      []netip.AddrPort // for programs
-	sources      []*source
+	sockets      []netip.AddrPort // for programs whose port somebody else than Docker chooses
+	docker       *docker
+	sources      []*source // the first is Docker
 	boot         int
 	dead         bool // for ever
 

@@ -42,27 +42,35 @@ var lifeApps = []string{"web", "api", "shop"}
 // not the timing. A model knows which program listens on each socket. A route is stale once its
 // program has ended, and another app may then have its socket.
 //
-// No wrong answer: a stale route leaves a proxy's catalog once a running process of ours could
-// know, and never comes back. That is so if the node of the route's host runs, and
+// After an event, a life waits only until the host's own node has written it. It waits for the catalogs
+// after one event in three, and the router may be down for those in between.
 //
-//   - the host is shutting down, or the node runs in a later boot;
+// At a port of Docker's choice, no wrong answer is excused: no route that a catalog has ever had
+// leads to another app there.
+//
+// At any other port, only stale news is: a stale route leaves a proxy's catalog once a running process of
+// ours could know, and never comes back. That is so if the node of the route's host runs, and
+//
+//   - the machine was published by hand, and is withdrawn;
+//   - or it has a source, and the host is shutting down, or the node runs in a later boot;
 //   - or the port is closed, and stays closed until the route has left;
 //   - or the daemon works, and the source answers without the machine. An empty list of a source
 //     that may forget does not count, and neither do its later lists;
 //   - or the daemon works, and a source confirms another app on the socket.
 //
-// For a host that is dead for ever, it is so if the host that has its IP address confirms another
+// For a host that is dead for ever, it is so if the host that has its IP address runs, and has another
 // app on the socket.
 //
 // Two catalogs are held to that. The region is the home of one, which also probes ports. The other has no
-// home, and hears of the region only through the router.
+// home, does not probe, and hears of the region only through the router.
 //
 // Nothing is promised about other stale routes, such as one whose port an unpublished program took
-// between two tries, while the source was dead. The life also waits for the catalog after each
-// event, so it does not judge the time that a change needs to get there.
+// between two tries, while the source was dead. A life does not judge the time that news needs.
 //
 // Static stability: a route stays in the catalog while its program runs, whatever happens to our
-// processes and to its source. The exception is a source that forgets the machine and lists others.
+// processes and to its source. A machine that was published by hand also outlasts a boot. There are two
+// exceptions: a source forgets the machine and lists others, or a node has missed that the machine has
+// returned after an end. An end applies at any position.
 func TestNoRouteLeadsToAnotherAppOnceWeCouldKnow(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup
@@ -87,7 +95,7 @@ type life struct {
 	operator   globalv1.OperatorServiceClient
 	generation gossip.Generation
 	router     string
-	stopRouter func()
+	endRouter  func()         // nil while the router is down
 	hosts      []*host        // without the dead ones
 	proxy      catalog.Config // without a home
 	witness    witnesses      // the first has a home
@@ -95,6 +103,8 @@ type life struct {
 	programs map[netip.AddrPort]*program
 	claims   []*claim
 	lostHost bool
+	waits    bool             // the present event waits for the catalogs
+	isAhead  bool             // the life has not waited for them after an earlier one
 	names    int              // of hosts and machines so far
 	proofs   map[evidence]int // stale routes that had to leave
 }
@@ -125,12 +135,12 @@ func newLife(t *testing.T, seed uint64) *life {
 		h.startDaemon()
 		l.deploy(h)
 		l.deploy(h)
+		l.deployContainer(h)
 	}
 	files := l.fleet.Files(identity.ID{Role: identity.Client, Name: "proxy"})
 	l.proxy = catalog.Config{Routers: []string{l.router}, Cert: files.Cert, Key: files.Key, CA: files.CA}
 	atHome := l.proxy
 	atHome.Home = home
-	atHome.ProbeMachines = true
 	atHome.Logger = l.logger("catalog")
 	abroad := l.proxy
 	abroad.Logger = l.logger("catalog-abroad")
@@ -139,23 +149,29 @@ func newLife(t *testing.T, seed uint64) *life {
 	return l
 }
 
-// run plays the events. The seed chooses the slow one and the last one in turn, so that few lives have them all.
+// run plays the events. The seed chooses the slow ones in turn, so that few lives have them all.
 func (l *life) run(seed uint64) {
 	slow := slowEvents[seed%uint64(len(slowEvents))]
 	slowIsDue := true
+	reseeds := seed%2 == 0
 	for done := 0; done < eventsPerLife && !l.t.Failed(); {
 		e, h := pick(l, events), pick(l, l.hosts)
-		if slowIsDue && done >= eventsPerLife/3 && slow.possible(l, h) {
+		l.waits = l.random.IntN(3) == 0
+		switch {
+		case slowIsDue && done >= eventsPerLife/3 && slow.possible(l, h):
 			e = slow
 			slowIsDue = false
-		}
-		if e.possible != nil && !e.possible(l, h) {
+			l.waitFromNowOn()
+		case reseeds && done == eventsPerLife*2/3:
+			e = event{"the region is restored from a checkpoint", nil, (*life).restore}
+			l.waitFromNowOn()
+		case e.possible != nil && !e.possible(l, h):
 			continue
 		}
 		done++
-		l.logf("%d: %s: %s", done, h.name, e.name)
+		l.logf("%d: %s: %s (waits: %t)", done, h.name, e.name, l.waits)
 		e.happen(l, h)
-		l.settle()
+		l.step()
 	}
 	if l.t.Failed() {
 		return
@@ -163,13 +179,16 @@ func (l *life) run(seed uint64) {
 	l.logf("everything recovers")
 	l.recover()
 	l.logf("stale routes that left, by evidence: %v", l.proofs)
-	if seed%2 == 0 {
-		l.logf("the region is restored from a checkpoint")
-		l.restore(pick(l, l.hosts))
-	} else {
+	if !reseeds {
 		l.logf("the region is removed, and added again")
 		l.removeRegion()
 	}
+}
+
+// waitFromNowOn begins an event that needs to know what the catalogs have.
+func (l *life) waitFromNowOn() {
+	l.waits = true
+	l.settle()
 }
 
 func (l *life) logf(format string, args ...any) {
@@ -180,6 +199,11 @@ func (l *life) logf(format string, args ...any) {
 
 func pick[T any](l *life, from []T) T { return from[l.random.IntN(len(from))] }
 
+func shuffle[T any](l *life, list []T) []T {
+	l.random.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list
+}
+
 func (l *life) newName(prefix string) string {
 	l.names++
 	return fmt.Sprint(prefix, l.names)
@@ -188,6 +212,7 @@ func (l *life) newName(prefix string) string {
 // newHost returns a host on which nothing runs. One source is like Docker, and one may forget.
 func (l *life) newHost(sockets []netip.AddrPort) *host {
 	h := &host{life: l, name: l.newName("w"), gossip: sockets[0], grpc: sockets[1], sockets: slices.Clone(sockets[2:])}
+	h.docker = l.newDocker(h.grpc.Addr())
 	forgets := pick(l, []worker.Forgetting{worker.ForgetsSome, worker.ForgetsAll})
 	h.sources = []*source{newSource("docker", worker.ForgetsNothing), newSource("agent", forgets)}
 	return h
@@ -226,5 +251,12 @@ func (l *life) startRouter() {
 		Data: filepath.Join(l.dir, "router"), GRPC: l.router, Globals: []string{l.global}, Logger: l.logger("router"), Version: "test",
 	})
 	harness.Check(l.t, err)
-	l.stopRouter = l.fleet.Go(r.Run)
+	l.endRouter = l.fleet.Go(r.Run)
+}
+
+func (l *life) stopRouter() {
+	if l.endRouter != nil {
+		l.endRouter()
+		l.endRouter = nil
+	}
 }

@@ -43,8 +43,7 @@ func (l *life) moveTo(c *claim, next netip.AddrPort) *claim {
 	h := c.host
 	l.end(c.socket)
 	l.end(next)
-	l.start(h, c.source, route{c.app, c.machine, next})
-	moved := l.claims[len(l.claims)-1]
+	moved := l.start(h, c.source, route{c.app, c.machine, next})
 	l.start(h, c.source, route{l.otherApp(c.app), l.newName("m"), c.socket})
 	l.recoverHost(h)
 	l.settle()
@@ -144,27 +143,38 @@ func (l *life) awaitRouterAnswers() {
 	})
 }
 
-// meetStrangers lets programs outside the fleet open the ports of a dead host, once the probes have found
-// them closed. Neither that nor a node which starts gives the machines their traffic back.
+// meetStrangers lets a host be silent, and then refuse its ports, as one that boots. Then programs outside the
+// fleet open them. Neither that nor a node which starts gives the machines their traffic back at the catalog
+// that probes.
 func (l *life) meetStrangers(h *host) {
-	ran := l.powerOff(h)
-	isServed := func(c *claim) bool { return l.witness[0].serves(c.route) }
-	mayServe := func(c *claim) bool { return l.witness[0].mayServe(c.route) }
-	until(l.t, "the probes have found the ports closed", func() error {
-		if i := slices.IndexFunc(ran, mayServe); i >= 0 {
-			return errors.New("the catalog may still serve " + ran[i].route.String())
+	var served []route
+	for _, c := range l.running(h) {
+		if c.kept {
+			served = append(served, c.route)
 		}
-		return nil
-	})
-	l.openPrivately(h)
+	}
+	ran := l.powerOff(h)
+	var ends []func()
+	for _, socket := range l.socketsOf(h) {
+		ends = append(ends, silence(l.t, socket))
+	}
+	prober := l.witness[0]
+	for _, r := range served {
+		prober.findsUnreachable(r)
+	}
+	for _, end := range ends {
+		end()
+	}
+	prober.drops(served...)
+	l.openPrivately(l.socketsOf(h))
 	starting := l.otherHost(h)
 	for _, other := range l.hosts {
 		other.killNode()
 	}
 	l.speakThrough(starting)
-	if i := slices.IndexFunc(ran, isServed); i >= 0 {
-		l.t.Errorf("the catalog serves %v again, whose port a stranger has", ran[i].route)
-	}
+	prober.checkPromises()
+	prober.release(served...)
+	l.isAhead = true // that the catalog lacks them does not show that it has heard of the boot
 	for _, other := range l.hosts {
 		if other != h && other.node == nil {
 			other.startNode()

@@ -6,7 +6,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
@@ -27,11 +29,7 @@ type program struct {
 // listen starts a program, which runs until stop or the end of the test.
 func listen(t *testing.T, app, name string, socket netip.AddrPort) *program {
 	t.Helper()
-	var listener net.Listener
-	until(t, "the port is free", func() (err error) { // a child that is being forked holds closed listeners
-		listener, err = net.Listen("tcp", socket.String())
-		return err
-	})
+	listener := openPort(t, socket)
 	identity := judge.Machine{App: fleet.App(app), ID: fleet.MachineID(name)}
 	answer := func(w http.ResponseWriter, _ *http.Request) { identity.Identify(w.Header()) }
 	p := &program{app: app, name: name, socket: socket, server: &http.Server{Handler: http.HandlerFunc(answer)}}
@@ -41,6 +39,32 @@ func listen(t *testing.T, app, name string, socket netip.AddrPort) *program {
 }
 
 func (p *program) stop() { _ = p.server.Close() }
+
+// silence lets a socket answer no connection, as that of a host without power, until end is called. Linux
+// drops the first packet of a connection while the listener's queue is full.
+func silence(t *testing.T, socket netip.AddrPort) (end func()) {
+	t.Helper()
+	listener := openPort(t, socket)
+	raw, err := listener.SyscallConn()
+	harness.Check(t, err)
+	harness.Check(t, raw.Control(func(fd uintptr) { err = syscall.Listen(int(fd), 0) })) // a queue of one
+	harness.Check(t, err)
+	if conn, err := net.DialTimeout("tcp", socket.String(), time.Second); err == nil { // else a probe has filled it
+		_ = conn.Close()
+	}
+	end = func() { _ = listener.Close() }
+	t.Cleanup(end)
+	return end
+}
+
+func openPort(t *testing.T, socket netip.AddrPort) (listener *net.TCPListener) {
+	t.Helper()
+	until(t, "the port is free", func() (err error) { // a child that is being forked holds closed listeners
+		listener, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(socket))
+		return err
+	})
+	return listener
+}
 
 // freeSockets returns n sockets on an IP address that no other test has.
 func freeSockets(t *testing.T, n int) (sockets []netip.AddrPort) {

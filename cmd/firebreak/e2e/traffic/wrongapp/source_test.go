@@ -29,6 +29,13 @@ func newSource(name string, forgets worker.Forgetting) *source {
 	return &source{name: name, forgets: forgets, changed: make(chan struct{})}
 }
 
+func (s *source) String() string {
+	if s == nil {
+		return "no source"
+	}
+	return s.name
+}
+
 func (s *source) change(do func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

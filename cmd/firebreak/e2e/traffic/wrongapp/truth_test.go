@@ -13,26 +13,34 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 
-// claim is what a source says or has said: a machine runs on a socket.
+// claim is what a source or the operator says or has said: a machine runs on a socket.
 type claim struct {
 	route
 	host    *host
-	source  *source
+	source  *source // nil if it is published by hand
 	boot    int
 	checked bool
+
+	atDockersPort        bool     // Docker has chosen its port
+	published, withdrawn bool     // by hand
+	disproved            evidence // by which its own node has ended the route
 
 	ended     bool // its program has ended, so the route is stale
 	forgotten bool // it runs, and its source does not list it
 	held      bool // its source has sent an empty list, which the daemon may distrust
+	late      bool // it has run unconfirmed, so its node may have ended an earlier row with its id
 	served    bool // the witness has kept its route, and its source has listed it ever since
 	kept      bool // the witness keeps its route
 	dropped   bool // the witness has dropped its route
 }
 
+func (c *claim) isByHand() bool { return c.source == nil }
+
 // evidence says how a process of ours can know that a route is stale. Empty means that none can.
 type evidence string
 
 const (
+	byHand     evidence = "withdrawal"
 	byShutdown evidence = "shutdown"
 	byBoot     evidence = "later boot"
 	byPort     evidence = "closed port"
@@ -47,6 +55,10 @@ func (l *life) evidenceAgainst(c *claim) evidence {
 	case h.dead && l.isTaken(c):
 		return byNewHost
 	case h.node == nil:
+	case c.disproved != "":
+		return c.disproved
+	case c.isByHand():
+		return byHand
 	case c.boot != h.boot:
 		return byBoot
 	case h.publishes() && !c.source.isDead() && !c.held:
@@ -59,39 +71,107 @@ func (l *life) evidenceAgainst(c *claim) evidence {
 	return ""
 }
 
-// isTaken reports whether a published machine of another app runs on the socket of c.
+// isTaken reports whether a machine of another app runs on the socket of c, and whoever judges c knows it.
+// That is any node for a dead host, and otherwise the daemon.
 func (l *life) isTaken(c *claim) bool {
 	return slices.ContainsFunc(l.claims, func(o *claim) bool {
-		return o.kept && o.socket == c.socket && o.app != c.app && (c.host.dead || o.isConfirmed())
+		switch {
+		case o.socket != c.socket || o.app == c.app:
+			return false
+		case c.host.dead:
+			return o.isConfirmed() || o.kept && o.host.node != nil
+		}
+		return o.isConfirmed() && !o.isByHand()
 	})
 }
 
 func (c *claim) isConfirmed() bool {
+	if c.isByHand() {
+		return !c.ended && c.host.node != nil
+	}
 	return !c.ended && !c.forgotten && c.host.publishes() && !c.source.isDead()
 }
 
-// settle waits until the catalog has all that our processes can know, and has the witness hold it to that.
-func (l *life) settle() {
+// step ends an event, or a part of one.
+func (l *life) step() {
+	l.t.Helper()
+	if l.waits {
+		l.settle()
+	} else {
+		l.awaitHosts()
+		l.isAhead = true
+	}
+	l.checkDockersPorts()
+}
+
+// awaitHosts waits until each host's own node has what its daemon knows, so that the model knows what was
+// written. It does not wait for a closed port or a dead host to be noticed.
+func (l *life) awaitHosts() {
 	l.t.Helper()
 	for _, h := range l.hosts {
 		if h.publishes() {
 			h.awaitDaemon()
 		}
 	}
+	l.tellByHand()
 	for _, c := range l.claims {
-		if c.host.publishes() && c.source.forgets != worker.ForgetsNothing && !c.source.isDead() {
+		if !c.isByHand() && c.host.publishes() && c.source.forgets != worker.ForgetsNothing && !c.source.isDead() {
 			c.held = !c.isConfirmed() && (c.held || len(l.listOf(c.source)) == 0)
 		}
+		if c.isConfirmed() && !c.kept {
+			l.awaitNodes([]*host{c.host}, c.route, true)
+		} else if !c.kept {
+			c.late = true
+		}
+	}
+	for _, c := range l.claims {
+		if by := l.evidenceAgainst(c); by != "" && by != byPort && by != byNewHost && !c.dropped {
+			l.awaitNodes([]*host{c.host}, c.route, false)
+			c.disproved = by
+		}
+	}
+}
+
+// settle waits until the catalogs have all that our processes can know, and has the witnesses hold them to that.
+func (l *life) settle() {
+	l.t.Helper()
+	if l.endRouter == nil {
+		l.startRouter()
+	}
+	l.awaitHosts()
+	if l.isAhead {
+		l.catchUp()
+	}
+	for _, c := range l.claims {
 		if c.isConfirmed() && !c.kept {
 			l.awaitNodes(l.hosts, c.route, true)
 			l.witness.keeps(c.route)
 			c.kept = true
 			c.served = true
+			if c.late && !othersRun(l, nil) { // the node that is down may return with that end
+				l.release(c)
+				c.served = false
+			}
 		}
 	}
-	for _, c := range slices.Clone(l.claims) {
+	for _, c := range l.claims {
 		l.disprove(c, l.evidenceAgainst(c))
 	}
+}
+
+// catchUp waits until no older news is on its way. Until then, a catalog may lack a stale route only because
+// it has yet to get it.
+func (l *life) catchUp() {
+	l.t.Helper()
+	for _, c := range l.claims {
+		if c.isConfirmed() && !c.kept {
+			l.awaitNodes(l.hosts, c.route, true)
+		} else if l.evidenceAgainst(c) != "" && !c.dropped {
+			l.awaitNodes(l.hosts, c.route, false)
+		}
+	}
+	l.awaitMarkers()
+	l.isAhead = false
 }
 
 func (l *life) disprove(c *claim, by evidence) {
@@ -128,13 +208,16 @@ func (l *life) awaitNodes(hosts []*host, r route, has bool) {
 	})
 }
 
-// start starts a machine of a source. It gets no traffic until the source lists it: see relist.
-func (l *life) start(h *host, s *source, r route) {
-	l.logf("    %v starts, in %s", r, s.name)
+// start starts a machine. It gets no traffic until its source lists it, or it is published by hand: see relist
+// and tellByHand.
+func (l *life) start(h *host, s *source, r route) *claim {
+	l.logf("    %v starts, in %v", r, s)
 	l.claims = slices.DeleteFunc(l.claims, func(c *claim) bool { return c.route == r }) // of an earlier boot
 	l.witness.release(r)
 	l.programs[r.socket] = listen(l.t, r.app, r.machine, r.socket)
-	l.claims = append(l.claims, &claim{route: r, host: h, source: s, boot: h.boot, checked: l.random.IntN(2) == 0})
+	c := &claim{route: r, host: h, source: s, boot: h.boot, checked: l.random.IntN(2) == 0}
+	l.claims = append(l.claims, c)
+	return c
 }
 
 // end ends the program on a socket, if there is one.
@@ -170,7 +253,7 @@ func (l *life) listOf(s *source) (list []worker.Machine) {
 			continue
 		}
 		m := worker.Machine{
-			ID: c.machine, App: c.app, EndsWithBoot: true,
+			ID: c.machine, App: c.app,
 			Addresses: []string{c.socket.Addr().String()}, Services: []worker.Service{{Port: int(c.socket.Port())}},
 		}
 		if c.checked {

@@ -4,7 +4,9 @@ package wrongapp
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -39,13 +41,14 @@ type witness struct {
 
 	mu       sync.Mutex
 	promises map[route]bool // true: the route must stay; false: it must not come back
+	everHad  map[route]bool
 }
 
 func newWitness(t *testing.T, cfg catalog.Config, apps ...string) *witness {
 	t.Helper()
 	c, err := catalog.New(cfg)
 	harness.Check(t, err)
-	w := &witness{t: t, name: fmt.Sprintf("the catalog with the home %q", cfg.Home), catalog: c, apps: apps, promises: map[route]bool{}}
+	w := &witness{t: t, name: fmt.Sprintf("the catalog with the home %q", cfg.Home), catalog: c, apps: apps, promises: map[route]bool{}, everHad: map[route]bool{}}
 	for _, app := range apps {
 		c.Watch(app)
 	}
@@ -71,6 +74,7 @@ func (w *witness) checkPromises() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	routes := w.routes()
+	maps.Copy(w.everHad, routes)
 	for r, stays := range w.promises {
 		switch {
 		case routes[r] == stays:
@@ -89,7 +93,9 @@ func (w *witness) routes() map[route]bool {
 	for _, app := range w.apps {
 		view, _ := w.catalog.Lookup(app)
 		for _, e := range view.Candidates {
-			out[routeOf(e)] = true
+			if !e.Gone {
+				out[routeOf(e)] = true
+			}
 		}
 	}
 	return out
@@ -123,18 +129,22 @@ func (w *witness) promise(stays bool, what string, routes []route) {
 	}
 }
 
-// serves reports whether a route is better than a last resort.
-func (w *witness) serves(r route) bool {
-	view, _ := w.catalog.Lookup(r.app)
-	return slices.ContainsFunc(view.Candidates, func(e catalog.Endpoint) bool { return routeOf(e) == r && !e.Failing })
+// everHadAt returns the routes to a socket that the catalog has had.
+func (w *witness) everHadAt(socket netip.AddrPort) []route {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Keys(w.everHad)), func(r route) bool { return r.socket != socket })
 }
 
-// mayServe is like serves, but also counts a last resort that may be temporary: a probe has timed out, or
-// the node is not yet known to be dead, so a later result of the check may be on its way.
-func (w *witness) mayServe(r route) bool {
-	view, _ := w.catalog.Lookup(r.app)
-	return slices.ContainsFunc(view.Candidates, func(e catalog.Endpoint) bool {
-		return routeOf(e) == r && (!e.Failing || e.Unreachable || !e.Suspect)
+// findsUnreachable waits until the host of a route has not answered the catalog's probes for long enough.
+func (w *witness) findsUnreachable(r route) {
+	w.t.Helper()
+	until(w.t, w.name+" cannot reach "+r.String(), func() error {
+		view, _ := w.catalog.Lookup(r.app)
+		if slices.ContainsFunc(view.Candidates, func(e catalog.Endpoint) bool { return routeOf(e) == r && !e.Unreachable }) {
+			return errors.New("it has not found that")
+		}
+		return nil
 	})
 }
 

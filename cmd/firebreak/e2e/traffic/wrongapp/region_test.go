@@ -3,6 +3,7 @@
 package wrongapp
 
 import (
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/reseed"
 )
 
-// A life ends with one of the events of this file. Both begin with all processes and sources at work.
+// A life has one of the events of this file.
 
 func (l *life) stopAll() {
 	for _, h := range l.hosts {
@@ -22,22 +23,27 @@ func (l *life) stopAll() {
 	}
 }
 
-// restore takes the region back to a checkpoint from before a move. The daemons start last.
+// restore takes the region back to a checkpoint from before a move, and from before the withdrawal of a
+// machine that was published by hand. The daemons start last.
 func (l *life) restore(h *host) {
 	l.deploy(h)
-	l.settle()
+	byHand := l.deployIn(l.otherHost(h), nil)
+	l.recover()
 	l.stopAll()
 	for _, other := range l.hosts {
 		other.prepareCheckpoint()
 	}
 	l.recover()
 	inCheckpoint := slices.Clone(l.claims)
+	l.end(byHand.socket)
+	l.openPrivately([]netip.AddrPort{byHand.socket})
 	l.move(h)
 	l.stopAll()
 	for _, c := range l.claims {
 		if !slices.Contains(inCheckpoint, c) {
 			l.release(c) // the region may be ready before its daemon lists it
 		}
+		c.published = false // the operator publishes again what still runs
 	}
 	former := l.generation.String()
 	l.generation.Number++
