@@ -187,9 +187,16 @@ func TestRowsGatherUpToALimitWhileTheCatalogIsBusy(t *testing.T) {
 		events := make(chan []core.NodeEvent)
 		watchApps(t, []string{"web"}, events, n)
 		wantWatched(t, n, time.Second)
-		first := <-events
+		fromStream := func() []core.NodeEvent { // the hosts come by a call of their own
+			for {
+				if batch := <-events; batch[0].Kind != core.NodeHosts {
+					return batch
+				}
+			}
+		}
+		first := fromStream()
 		synctest.Wait()
-		all := append(first, <-events...)
+		all := append(first, fromStream()...)
 		changes := slices.DeleteFunc(all, func(e core.NodeEvent) bool { return e.Kind != core.NodeChange })
 		if len(first) != rowsAhead || len(changes) != n.changes {
 			t.Fatalf("the catalog has got %d events at once, and %d changes in two goes", len(first), len(changes))

@@ -46,6 +46,7 @@ func (n *network) add(region string, hosts, machinesPerHost int) {
 			Version: "1", Address: netip.AddrFrom4(address), Ports: []uint16{uint16(1000 + i/hosts)}, AtHome: region == "iad",
 		})
 	}
+	n.Reach(region)
 	n.Set(region, targets)
 }
 
