@@ -107,8 +107,11 @@ func TestProbesFailNoRequestInLongOutagesOfFirebreak(t *testing.T) {
 				p.blip(p.shortLived.host)
 				p.blip(p.edgeHosts()...)
 			}
-			if o.name == totalOutage || o.name == allButEdges {
-				p.partitionAndRestart(*outageLength / 4)
+			switch o.name {
+			case totalOutage:
+				p.partitionAndRestart(*outageLength/4, p.home()...)
+			case allButEdges: // probes take a short-lived host for dead after a minute: see awaitVanished
+				p.partitionAndRestart(*outageLength/4, p.permanent)
 			}
 			p.endure(o, max(*outageLength-time.Since(began), *outageLength/4))
 			if o.name == totalOutage {
@@ -118,15 +121,15 @@ func TestProbesFailNoRequestInLongOutagesOfFirebreak(t *testing.T) {
 	}
 }
 
-// partitionAndRestart cuts the home's workers off, and later restarts the only machine of news at its port.
+// partitionAndRestart cuts some workers off, and later restarts the only machine of news at its port.
 // After each of them, it sends requests for some time.
-func (p *probing) partitionAndRestart(after time.Duration) {
+func (p *probing) partitionAndRestart(after time.Duration, cutOff ...*worker) {
 	p.interrupt("partition", partitionLength, after, func() {
-		for _, w := range p.home() {
+		for _, w := range cutOff {
 			p.disconnect(w.host)
 		}
 	}, func() {
-		for _, w := range p.home() {
+		for _, w := range cutOff {
 			p.reconnect(w.host)
 		}
 	})
