@@ -76,7 +76,7 @@ func expect(t *testing.T, script string, want ...string) {
 }
 
 // atZero saves the position after which the part is next.
-const atZero = `echo "0 0 boot $(cat /etc/machine-id) 0" >/var/lib/firebreak-ports; `
+const atZero = `echo "$(cat /etc/machine-id) 0" >/var/lib/firebreak-ports; `
 
 const (
 	whole = "32768 60999"
@@ -143,7 +143,7 @@ func TestTheFirstPartAvoidsThePortsOfTheDockerThatRan(t *testing.T) {
 }
 
 func TestANewHostAndACopyDrawTheirPart(t *testing.T) {
-	for _, file := range []string{"", "0 0 boot another-host 0", "0 0 boot 0123456789abcdef0123456789abcdef x"} {
+	for _, file := range []string{"", "another-host 0", "0123456789abcdef0123456789abcdef x"} {
 		lines := play(t, "for _ in $(seq 6); do echo '"+file+"' >/var/lib/firebreak-ports; start; done")
 		if slices.Contains(lines, whole) || len(slices.Compact(lines)) == 1 {
 			t.Errorf("with the file %q, the parts are %q", file, lines)
@@ -169,6 +169,17 @@ func TestDockerWaitsForTheProxiesUnlessItsAddressesAreFresh(t *testing.T) {
 	expect(t, "mount -o bind,ro /proc/sys /proc/sys"+calls, whole, waits)
 }
 
-func TestAHostThatIsNoWorkerIsLeftAlone(t *testing.T) {
-	expect(t, atZero+"rm /etc/firebreak/worker.toml; start; ./fresh-ports begin; cat /run/calls; ls /var/lib", whole)
+func TestAHostThatWasNeverAWorkerIsLeftAlone(t *testing.T) {
+	expect(t, "rm /etc/firebreak/worker.toml; start; ./fresh-ports begin; cat /run/calls; ls /var/lib", whole)
+}
+
+func TestAHostThatHasLeftStillGetsFreshPorts(t *testing.T) {
+	expect(t, atZero+"rm /etc/firebreak/worker.toml; start", next)
+}
+
+func TestTheWorkerDaemonLearnsThePartOfThisBoot(t *testing.T) {
+	const show = "; cat /run/firebreak-ports.part"
+	expect(t, "./fresh-ports begin"+show, "0 65535")
+	expect(t, atZero+"start; ./fresh-ports begin"+show, next, next)
+	expect(t, atZero+"./fresh-ports begin; stat -c '%s %Y' /run/firebreak-ports.part", "0 1") // no port, and older than any container
 }

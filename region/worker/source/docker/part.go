@@ -5,12 +5,10 @@ import (
 	"os"
 	"slices"
 	"time"
-
-	"github.com/firebreak-dev/firebreak/internal/host/system/boot"
 )
 
 // partFile is where the package's script fresh-ports notes the ports that it has given to Docker's last start.
-const partFile = "/var/lib/firebreak-ports"
+const partFile = "/run/firebreak-ports.part"
 
 // part is the range from which this start of Docker should take its random ports.
 type part struct {
@@ -24,8 +22,7 @@ func readPart(file string) (p part) {
 		return part{}
 	}
 	text, _ := os.ReadFile(file) // what cannot be read has no port
-	var id string
-	if _, err := fmt.Sscan(string(text), &p.first, &p.last, &id); err != nil || id != boot.ID() {
+	if _, err := fmt.Sscan(string(text), &p.first, &p.last); err != nil {
 		p = part{}
 	}
 	p.since = info.ModTime()

@@ -8,12 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/system/boot"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
 func TestARandomPortOutsideOfDockersPartIsReported(t *testing.T) {
-	thisBoot := "40000 43135 " + boot.ID() + " machine 5   \n"
+	const thisBoot = "40000 43135\n"
 	for name, c := range map[string]struct {
 		file, binding, asked string
 		age                  time.Duration // of the container when Docker started
@@ -24,8 +23,8 @@ func TestARandomPortOutsideOfDockersPartIsReported(t *testing.T) {
 		"above the part":           {file: thisBoot, binding: "0.0.0.0 43136", asked: "0", want: true},
 		"a fixed port":             {file: thisBoot, binding: "0.0.0.0 8081", asked: "8081"},
 		"live-restore":             {file: thisBoot, binding: "0.0.0.0 32768", age: time.Hour},
-		"the start before join":    {file: "0 65535 " + boot.ID(), binding: "0.0.0.0 32768"},
-		"the script has not run":   {file: "0 65535 earlier-boot", binding: "0.0.0.0 32768", want: true},
+		"the start before join":    {file: "0 65535", binding: "0.0.0.0 32768"},
+		"the script has not run":   {file: "\n", binding: "0.0.0.0 32768", want: true},
 		"a damaged file":           {file: "x", binding: "0.0.0.0 32768", want: true},
 		"a host without a package": {binding: "0.0.0.0 32768"},
 	} {

@@ -72,7 +72,7 @@ func firstPort(t *testing.T, h *hosttest.Host) int {
 	return port
 }
 
-func TestDockerTakesItsPortsFromItsPartUntilTheHostLeaves(t *testing.T) {
+func TestDockerTakesItsPortsFromItsPartAlsoAfterTheHostHasLeft(t *testing.T) {
 	_, h := newLoneHost(t)
 	const clean = "docker ps --all --quiet | xargs docker rm --force; systemctl reset-failed docker; "
 	for _, start := range []string{
@@ -83,7 +83,7 @@ func TestDockerTakesItsPortsFromItsPartUntilTheHostLeaves(t *testing.T) {
 		run(t, h, clean+start)
 		port := firstPort(t, h)
 		var first, last int
-		_, err := fmt.Sscan(run(t, h, "until systemctl -q is-active docker; do sleep 0.1; done; cat /var/lib/firebreak-ports"), &first, &last)
+		_, err := fmt.Sscan(run(t, h, "until systemctl -q is-active docker; do sleep 0.1; done; cat /run/firebreak-ports.part"), &first, &last)
 		must(t, err)
 		if port < first || port > last || first <= 32768 {
 			t.Errorf("after %s: Docker picks %d, and its part is %d to %d", start, port, first, last)
@@ -93,8 +93,8 @@ func TestDockerTakesItsPortsFromItsPartUntilTheHostLeaves(t *testing.T) {
 			t.Errorf("after %s: the host's range and images are %s", start, got)
 		}
 	}
-	run(t, h, "firebreak leave --force --allow-shrink; "+clean+"systemctl restart docker; test ! -e /var/lib/firebreak-ports")
-	if port := firstPort(t, h); port != 32768 {
+	run(t, h, "firebreak leave --force --allow-shrink; "+clean+"systemctl restart docker")
+	if port := firstPort(t, h); port < 32768+3136 {
 		t.Errorf("after leave, Docker picks %d", port)
 	}
 }

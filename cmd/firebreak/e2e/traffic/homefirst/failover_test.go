@@ -41,7 +41,7 @@ func (w *world) addFailoverApp() []*machine {
 	for _, h := range []*host{w.a[0], w.c[0]} {
 		server := *h
 		if !w.long { // a stall of this process stops the links between sites, and proxies give up after 1 s
-			server.Host = w.b[0].Host
+			server.Host = w.edge.Host // it is at b's site, and a proxy refuses the address of a node there
 		}
 		last := w.addMachines([]*host{&server}, failoverApp, 10)[9]
 		harness.AwaitText(w.t, " "+last.row.Id+" ", w.list)
