@@ -5,6 +5,8 @@ package issuing
 import (
 	"errors"
 	"fmt"
+	"net"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -180,7 +182,9 @@ func TestTheOriginalKeepsOrRegainsItsNameFromACopyWithItsMachineID(t *testing.T)
 	peer := f.original(token, "region", "peer")
 	original := f.original(token, "region", "w1")
 	original.exits(0, "join", "--files")
-	original.Write(t, "services/web.toml", "port = 8080\naddress = '192.0.2.1'\n")
+	web := httptest.NewServer(nil) // its port is watched while the daemon is silent
+	defer web.Close()
+	original.Write(t, "services/web.toml", fmt.Sprintf("port = %d\naddress = '127.0.0.1'\n", web.Listener.Addr().(*net.TCPAddr).Port))
 	original.launch("worker")
 	webIs := func(published bool) {
 		t.Helper()
