@@ -153,6 +153,7 @@ func (f *routedFleet) startEdge(ctx context.Context, r *bench.Run, routed, unrou
 		e.Apps = nil
 		e.XDS = config.XDS{}
 		e.Proxy = config.Proxy{Kind: "nginx", HTTP: "127.0.0.1:8080", Private: "127.0.0.1:8081"} // no proxy runs
+		e.ProbeMachines = new(false)                                                             // the addresses are invented
 		e.Templates = []config.Template{{From: from, To: f.file(), Reload: "true"}}
 	}
 	if f.edge, err = realproxy.Start(ctx, cfg); err != nil {
