@@ -19,6 +19,7 @@ const (
 	MachineLeftOut   Cause = "machine-left-out"
 	MoreLeftOut      Cause = "more-left-out"
 	SettingIgnored   Cause = "setting-ignored"
+	RouteUnusable    Cause = "route-unusable"
 	MachinesMissing  Cause = "machines-missing"
 	MachinesUnsteady Cause = "machines-unsteady"
 	PortsReused      Cause = "ports-reused"
@@ -59,6 +60,15 @@ var sourceRows = []Row{
 		Cause: SettingIgnored, Kind: Ignored, Severity: Warning, Title: "Setting ignored",
 		Text:    []string{"Worker {worker} publishes {machines} without a setting from its source {source}: {detail}."},
 		Steps:   []Step{{Text: "Correct or remove the setting. If its key is unknown here and comes from a later release, upgrade this host."}},
+		Subject: []string{"source", "machines"},
+	},
+	{
+		Cause: RouteUnusable, Kind: Ignored, Severity: Warning, Title: "Route not usable",
+		Text: []string{
+			"Worker {worker} publishes {machines} without a route from its source {source}: {detail}.",
+			"The machine gets no public request for that route. If it has no other route, it serves no public host.",
+		},
+		Steps:   []Step{{Text: "Correct the route. A container takes a new label only when you create it again."}},
 		Subject: []string{"source", "machines"},
 	},
 	{

@@ -245,14 +245,15 @@ func (SourceNoteKind) EnumDescriptor() ([]byte, []int) {
 type ProblemKind int32
 
 const (
-	ProblemKind_PROBLEM_KIND_UNSPECIFIED  ProblemKind = 0
-	ProblemKind_PROBLEM_KIND_SOURCE_FAILS ProblemKind = 1 // the source cannot be asked
-	ProblemKind_PROBLEM_KIND_LEFT_OUT     ProblemKind = 2 // a machine is not published as its source lists it
-	ProblemKind_PROBLEM_KIND_MISSING      ProblemKind = 3 // machines stay, although their source no longer lists them
-	ProblemKind_PROBLEM_KIND_UNSTEADY     ProblemKind = 4 // machines change so often that their writes are delayed
-	ProblemKind_PROBLEM_KIND_IGNORED      ProblemKind = 5 // a machine is published without a setting that its source does not know
-	ProblemKind_PROBLEM_KIND_REUSED_PORTS ProblemKind = 6 // machines have ports that other apps may have had
-	ProblemKind_PROBLEM_KIND_PORTS_OPEN   ProblemKind = 7 // the host's firewall could not close the random ports of containers
+	ProblemKind_PROBLEM_KIND_UNSPECIFIED   ProblemKind = 0
+	ProblemKind_PROBLEM_KIND_SOURCE_FAILS  ProblemKind = 1 // the source cannot be asked
+	ProblemKind_PROBLEM_KIND_LEFT_OUT      ProblemKind = 2 // a machine is not published as its source lists it
+	ProblemKind_PROBLEM_KIND_MISSING       ProblemKind = 3 // machines stay, although their source no longer lists them
+	ProblemKind_PROBLEM_KIND_UNSTEADY      ProblemKind = 4 // machines change so often that their writes are delayed
+	ProblemKind_PROBLEM_KIND_IGNORED       ProblemKind = 5 // a machine is published without a setting that its source does not know
+	ProblemKind_PROBLEM_KIND_REUSED_PORTS  ProblemKind = 6 // machines have ports that other apps may have had
+	ProblemKind_PROBLEM_KIND_PORTS_OPEN    ProblemKind = 7 // the host's firewall could not close the random ports of containers
+	ProblemKind_PROBLEM_KIND_ROUTE_REFUSED ProblemKind = 8 // a machine is published without a route that its source gives it
 )
 
 // Enum value maps for ProblemKind.
@@ -266,16 +267,18 @@ var (
 		5: "PROBLEM_KIND_IGNORED",
 		6: "PROBLEM_KIND_REUSED_PORTS",
 		7: "PROBLEM_KIND_PORTS_OPEN",
+		8: "PROBLEM_KIND_ROUTE_REFUSED",
 	}
 	ProblemKind_value = map[string]int32{
-		"PROBLEM_KIND_UNSPECIFIED":  0,
-		"PROBLEM_KIND_SOURCE_FAILS": 1,
-		"PROBLEM_KIND_LEFT_OUT":     2,
-		"PROBLEM_KIND_MISSING":      3,
-		"PROBLEM_KIND_UNSTEADY":     4,
-		"PROBLEM_KIND_IGNORED":      5,
-		"PROBLEM_KIND_REUSED_PORTS": 6,
-		"PROBLEM_KIND_PORTS_OPEN":   7,
+		"PROBLEM_KIND_UNSPECIFIED":   0,
+		"PROBLEM_KIND_SOURCE_FAILS":  1,
+		"PROBLEM_KIND_LEFT_OUT":      2,
+		"PROBLEM_KIND_MISSING":       3,
+		"PROBLEM_KIND_UNSTEADY":      4,
+		"PROBLEM_KIND_IGNORED":       5,
+		"PROBLEM_KIND_REUSED_PORTS":  6,
+		"PROBLEM_KIND_PORTS_OPEN":    7,
+		"PROBLEM_KIND_ROUTE_REFUSED": 8,
 	}
 )
 
@@ -9685,7 +9688,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0eSourceNoteKind\x12 \n" +
 	"\x1cSOURCE_NOTE_KIND_UNSPECIFIED\x10\x00\x12!\n" +
 	"\x1dSOURCE_NOTE_KIND_GUESSED_PORT\x10\x01\x12 \n" +
-	"\x1cSOURCE_NOTE_KIND_NO_MACHINES\x10\x02*\xf0\x01\n" +
+	"\x1cSOURCE_NOTE_KIND_NO_MACHINES\x10\x02*\x90\x02\n" +
 	"\vProblemKind\x12\x1c\n" +
 	"\x18PROBLEM_KIND_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19PROBLEM_KIND_SOURCE_FAILS\x10\x01\x12\x19\n" +
@@ -9694,7 +9697,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x15PROBLEM_KIND_UNSTEADY\x10\x04\x12\x18\n" +
 	"\x14PROBLEM_KIND_IGNORED\x10\x05\x12\x1d\n" +
 	"\x19PROBLEM_KIND_REUSED_PORTS\x10\x06\x12\x1b\n" +
-	"\x17PROBLEM_KIND_PORTS_OPEN\x10\a*S\n" +
+	"\x17PROBLEM_KIND_PORTS_OPEN\x10\a\x12\x1e\n" +
+	"\x1aPROBLEM_KIND_ROUTE_REFUSED\x10\b*S\n" +
 	"\tWaitScope\x12\x1a\n" +
 	"\x16WAIT_SCOPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fWAIT_SCOPE_NODE\x10\x01\x12\x15\n" +

@@ -44,11 +44,12 @@ func (r *Registry) Alarms() (out alarm.Findings) {
 }
 
 var causes = map[regionv1.ProblemKind]alarm.Cause{
-	regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS: alarm.SourceUnasked,
-	regionv1.ProblemKind_PROBLEM_KIND_LEFT_OUT:     alarm.MachineLeftOut,
-	regionv1.ProblemKind_PROBLEM_KIND_IGNORED:      alarm.SettingIgnored,
-	regionv1.ProblemKind_PROBLEM_KIND_MISSING:      alarm.MachinesMissing,
-	regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY:     alarm.MachinesUnsteady,
-	regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS: alarm.PortsReused,
-	regionv1.ProblemKind_PROBLEM_KIND_PORTS_OPEN:   alarm.PortsOpen,
+	regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS:  alarm.SourceUnasked,
+	regionv1.ProblemKind_PROBLEM_KIND_LEFT_OUT:      alarm.MachineLeftOut,
+	regionv1.ProblemKind_PROBLEM_KIND_IGNORED:       alarm.SettingIgnored,
+	regionv1.ProblemKind_PROBLEM_KIND_MISSING:       alarm.MachinesMissing,
+	regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY:      alarm.MachinesUnsteady,
+	regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS:  alarm.PortsReused,
+	regionv1.ProblemKind_PROBLEM_KIND_PORTS_OPEN:    alarm.PortsOpen,
+	regionv1.ProblemKind_PROBLEM_KIND_ROUTE_REFUSED: alarm.RouteUnusable,
 }
