@@ -164,7 +164,7 @@ deps: ## As root on Debian, install and build everything that the integration ti
 downloads:
 	@.ci/deps
 programs:
-	$(MAKE) -j1 $(TOOLS)/gotestsum $(TOOLS)/versitygw $(TOOLS)/pebble $(TOOLS)/nfpm build previous package
+	$(MAKE) -j1 $(TOOLS)/gotestsum $(TOOLS)/versitygw $(TOOLS)/pebble $(TOOLS)/caddy $(TOOLS)/nfpm build previous package
 	.ci/previous-deb $(TOOLS)/previous $(TOOLS)/nfpm
 
 .PHONY: previous
@@ -309,3 +309,11 @@ $(TOOLS)/versitygw: internal/tools/s3/go.mod
 $(TOOLS)/pebble: internal/tools/pebble/go.mod
 	@mkdir -p $(TOOLS)
 	$(GO) build -C internal/tools/pebble -ldflags '-s -w' -o $@ github.com/letsencrypt/pebble/v2/cmd/pebble
+
+# The newest Caddy. Built as a tool, it does not know its own version.
+CADDY := github.com/caddyserver/caddy/v2
+$(TOOLS)/caddy: internal/tools/caddy/go.mod
+	@mkdir -p $(TOOLS)
+	rm -f $@
+	$(GO) build -C internal/tools/caddy -o $@ \
+	  -ldflags "-s -w -X $(CADDY).CustomVersion=$$($(GO) list -C internal/tools/caddy -m -f '{{.Version}}' $(CADDY))" $(CADDY)/cmd/caddy

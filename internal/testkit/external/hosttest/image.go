@@ -33,7 +33,7 @@ func (c cache) buildImage(ctx context.Context) error {
 	}
 	fmt.Printf("building %s, which takes a few minutes\n", c.image())
 	unfinished := filepath.Join(c.scratch(), "image")
-	caddy := filepath.Join(realproxy.Tools(), "current-caddy", "bin", "caddy")
+	caddy := filepath.Join(realproxy.Tools(), "caddy")
 	if _, err := output(isolated(ctx, "sh", "-c", recipe, "image.sh", unfinished, caddy)); err != nil {
 		return fmt.Errorf("build the image: %w", err)
 	}

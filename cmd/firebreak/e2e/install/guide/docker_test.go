@@ -132,7 +132,7 @@ func installCaddy(t *testing.T) string {
 	harness.Check(t, err)
 	return `ssh root@edge-1 'cd /opt/guide && mv systemctl systemctl.others && install /dev/stdin systemctl' <<'END OF SET-UP'
 ` + string(systemctl) + `END OF SET-UP
-ssh root@edge-1 cp /run/guide/tools/current-caddy/bin/caddy /usr/bin
+ssh root@edge-1 cp /run/guide/tools/caddy /usr/bin
 ssh root@edge-1 'ln -sf /opt/guide/systemctl /usr/bin/systemctl && systemctl start caddy'
 `
 }
