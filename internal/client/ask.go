@@ -116,7 +116,8 @@ func (c *Client) ask(ctx context.Context, role string, p Endpoint, handshake tim
 	}
 	defer conn.close()
 	if role != AnyRole && conn.At.Role != role {
-		return exit.Usagef("%v is a %s, but this command needs a %s", conn.At, conn.At.Role, role)
+		return exit.Usagef("%v is a %s, but this command needs a %s: name one with --node or --router, "+
+			"or run the command where your fleet is saved, as on the host of 'firebreak init'", conn.At, conn.At.Role, role)
 	}
 	return conn.Explain(call(ctx, conn))
 }

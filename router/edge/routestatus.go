@@ -53,7 +53,11 @@ func (e *Edge) routeAlarms() alarm.Findings {
 }
 
 func (e *Edge) routeWarnings() alarm.Findings {
-	return routeview.VacancyWarning(e.cfg.Home, backend.Routes(e.catalog), time.Now())
+	runs := func(app string) bool {
+		view, _ := e.catalog.Lookup(app)
+		return len(view.Endpoints) > 0 || view.Idle > 0
+	}
+	return routeview.VacancyWarning(e.cfg.Home, backend.Routes(e.catalog), runs, time.Now())
 }
 
 // servesAllApps reports whether the edge gives a proxy every app, with or without a route.

@@ -9,6 +9,7 @@ const (
 	RouteVacant     Cause = "route-vacant"
 	RouteServices   Cause = "route-services"
 	RouteHostOfHome Cause = "route-host-of-home"
+	RouteWildcard   Cause = "route-wildcard"
 	RoutesOverLimit Cause = "routes-over-limit"
 	RoutesRefused   Cause = "routes-refused"
 )
@@ -23,12 +24,11 @@ const (
 )
 
 // The argument {edges} names the edges that a command changes: without a home, those are all. An edge
-// leaves out {service} if an acceptance would not help, and {keep} if the holder cannot be kept. It sets
-// {vacant} if a vacant route of the home shuts out a foreign claim below it.
+// leaves out {service} if an acceptance would not help, and {keep} if the holder cannot be kept.
 var (
 	acceptClaim  = Step{Text: "To send the route's requests to the service {service} of app {app} at {edges}", Command: firebreak("route", "accept", "{route}", "{app}", "--home", "{home?}")}
 	keepHolder   = Step{Text: "To keep the route for app {keep} at {edges}, and end this alarm", Command: firebreak("route", "accept", "{route}", "{keep}", "--home", "{home?}")}
-	removeVacant = Step{Text: "If app {holder} does not need {vacant} again, free all URLs of that route", Command: firebreak("route", "remove", "{vacant}", "--home", "{home?}")}
+	removeVacant = Step{Text: "If app {holder} does not need the route again, end it", Command: firebreak("route", "remove", "{route}", "--home", "{home?}")}
 	removeLabel  = Step{Text: "If the claim is a mistake, remove the route from the machines of app {app} in region {region}."}
 	listRoutes   = Step{Text: "To see all routes and refused claims", Command: firebreak("route", "list")}
 
@@ -61,12 +61,17 @@ var routeRows = []Row{
 		Subject: claimSubject,
 	},
 	{
+		Cause: RouteWildcard, Kind: Route, Severity: Notice, Title: "Foreign wildcard not served", About: routeAtEdges,
+		Text:    []string{claimsRoute + ".", "The edges of {home} serve a wildcard of another region only if you accept it, because it may cover their own sites."},
+		Steps:   []Step{acceptClaim, listRoutes},
+		Subject: claimSubject,
+	},
+	{
 		Cause: RoutesOverLimit, Kind: Route, Severity: Warning, Title: "Too many routes",
 		Text: []string{
 			"Region {region} has too many routes, so edges refuse further ones.",
 			"One of them is {example}, of app {example_app}.",
 			"The limits are {limit} routes, {paths} paths of one wildcard, and 'proxy.max_foreign_routes' at the edges of other regions.",
-			"A route without machines counts for a day.",
 		},
 		Steps: []Step{
 			{Text: "Remove the routes that you do not need, or replace many host names by a wildcard."},

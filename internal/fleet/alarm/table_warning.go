@@ -134,9 +134,9 @@ var limitDomains = Step{Text: "If this edge should not serve a name, list the ot
 var reportedWarningRows = []Row{
 	{
 		Cause: RouteUnserved, Kind: Unserved, Severity: Warning, Alert: "FirebreakRequestsFail", Title: "Route without machines",
-		Text: []string{`No machine of app "{app}" claims the route {route} any more, so its requests get 503.`, othersToo},
+		Text: []string{`App "{app}" runs, but none of its machines claims the route {route} any more, so its requests get 503.`, othersToo},
 		Steps: []Step{
-			{Text: "Start the app again, with this route."},
+			{Text: "Deploy the app with this route again."},
 			{Text: "If the route has ended on purpose, wait a day, or remove it", Command: firebreak("route", "remove", "{route}", "--home", "{home?}")},
 		},
 	},

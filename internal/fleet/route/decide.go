@@ -42,12 +42,12 @@ func Decide(before *Table, claims []Claim, e Edge) *Table {
 // refused claim. The second pass usually changes nothing.
 const maxPasses = 8
 
-// NextExpiry returns when time alone changes the result of Decide, or zero if it never does.
-func NextExpiry(t *Table) (next time.Time) {
+// NextExpiry returns when time alone may change the result of Decide after now, or zero if it never does.
+func NextExpiry(t *Table, now time.Time) (next time.Time) {
 	for _, r := range t.routes {
 		for _, since := range []time.Time{r.VacantSince, r.LeftHome} {
-			if !since.IsZero() && (next.IsZero() || since.Add(KeepFor).Before(next)) {
-				next = since.Add(KeepFor)
+			if end := since.Add(KeepFor); end.After(now) && (next.IsZero() || end.Before(next)) {
+				next = end
 			}
 		}
 	}
@@ -74,7 +74,8 @@ func (d *decider) table() *Table {
 			d.refuse(d.check(c))
 		}
 	}
-	return NewTable(d.Home, d.routes, d.firstRefusals())
+	routes := slices.DeleteFunc(d.routes, func(r Route) bool { return d.usage.evicted[r.Pattern] })
+	return NewTable(d.Home, routes, d.firstRefusals())
 }
 
 // homeRoute returns the route that the home keeps or gets for a pattern. No foreign route is in its way.
@@ -101,8 +102,8 @@ func (d *decider) rollback(r Route) []Claim {
 
 // foreignRoute returns the route of a pattern for which the home has none.
 func (d *decider) foreignRoute(p Pattern) (Route, bool) {
-	_, covered := first(d.home.site(p.Host), p.Path)
-	if r, kept := d.keep(p); kept && (r.Accepted || !covered) {
+	_, covered := first(d.homeRoutesAgainst(p), p.Path)
+	if r, kept := d.keep(p); kept && (r.isWelcome() || !covered) {
 		return r, true
 	}
 	return d.admit(d.claims[p])
@@ -131,8 +132,8 @@ func (d *decider) keep(p Pattern) (Route, bool) {
 	r = d.follow(r)
 	r.Accepted = r.Accepted || decision.App == r.App // it stays accepted while its successor is awaited
 	unusable := r.Vacant() && d.MayUse != nil && !d.MayUse(r.Region)
-	expired := d.hasExpired(r.VacantSince) || d.hasExpired(r.LeftHome) // follow clears both if a claim keeps the route
-	return r, !unusable && !decision.removes(r) && !expired
+	yields := d.hasExpired(r.LeftHome) && len(d.homeClaims(p)) > 0 // other regions do not prolong it against the home
+	return r, !unusable && !yields && !decision.removes(r) && !d.hasExpired(r.VacantSince)
 }
 
 func (d *decider) hasExpired(since time.Time) bool {
@@ -163,6 +164,7 @@ func (d *decider) follow(r Route) Route {
 	r.Service = c.Service
 	r.Protocol = c.Protocol
 	if r.Region != d.Home || c.Region == d.Home || d.hasExpired(r.LeftHome) {
+		r.Moved = c.Region != d.Home && (r.Moved || r.Region == d.Home)
 		r.Region = c.Region
 		r.LeftHome = time.Time{}
 	}
@@ -201,6 +203,7 @@ func (d *decider) admit(claims []Claim) (Route, bool) {
 		if d.check(c).Reason == "" {
 			r := Route{Pattern: p, App: c.App, Service: c.Service, Protocol: c.Protocol, Region: c.Region, Since: d.Now, Accepted: d.isAccepted(c)}
 			r.Displaced = d.displacedBy(c)
+			d.makeRoom(c)
 			d.usage.add(d.before[p], -1)
 			d.usage.add(r, 1)
 			return r, true

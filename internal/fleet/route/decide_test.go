@@ -113,7 +113,7 @@ func TestARouteOutlivesItsMachinesForADay(t *testing.T) {
 	e := newEdge(t)
 	e.see("iad web a.x", "iad api a.x/api")
 	e.see("iad web a.x", "iad other a.x/api")
-	if got := route.NextExpiry(e.table); !got.Equal(e.Now.Add(route.KeepFor)) {
+	if got := route.NextExpiry(e.table, e.Now); !got.Equal(e.Now.Add(route.KeepFor)) {
 		t.Errorf("it expires at %v", got)
 	}
 	e.wait(route.KeepFor - time.Second)
@@ -174,16 +174,49 @@ func TestAnAppThatIsAcceptedInAdvanceTakesOverOnceItServes(t *testing.T) {
 	e.wantAlarms("old taken new")
 }
 
-func TestARemovalWaitsForTheMachinesAndSparesALaterRoute(t *testing.T) {
+func TestARemovalEndsOnlyARouteThatIsVacantAtThatMoment(t *testing.T) {
 	e := newEdge(t)
-	e.see("iad web a.x")
+	e.see("iad pay a.x", "iad wide *.x")
 	e.decide("a.x", "", "")
-	e.want("a.x web")
-	e.see()
-	e.want("a.x 404")
+	e.want("a.x pay")
+	e.see("iad wide *.x") // a restart
+	e.want("a.x 503")
+	e.decide("a.x", "", "")
+	e.want("a.x wide")
 	e.see("iad next a.x")
 	e.see()
 	e.want("a.x 503")
+}
+
+func TestANewForeignWildcardNeedsAnOperator(t *testing.T) {
+	e := newEdge(t)
+	e.see("fra preview *.x")
+	e.want("www.x 404")
+	e.wantAlarms("preview wildcard ")
+	e.decide("*.x", "preview", "iad")
+	e.want("www.x preview")
+	e.wantAlarms()
+	e.Decisions = nil // the global nodes have lost it
+	e.wait(2 * route.KeepFor)
+	e.want("www.x preview")
+	e.decide("*.x", "", "")
+	e.want("www.x 404")
+}
+
+func TestAWildcardThatIsNotNewOrNotForeignNeedsNoOperator(t *testing.T) {
+	e := newEdge(t)
+	stored := route.Route{Pattern: route.Pattern{Host: "*.x"}, App: "old", Service: "http", Protocol: "http", Region: "fra"}
+	e.table = route.NewTable("iad", []route.Route{stored}, nil)
+	e.see("fra old *.x", "iad web *.y")
+	e.see("fra old *.x", "fra web *.y")
+	e.wait(2 * route.KeepFor)
+	e.want("a.x old", "a.y web")
+	e.wantAlarms()
+
+	homeless := newEdge(t)
+	homeless.Home = ""
+	homeless.see("fra web *.x")
+	homeless.want("a.x web")
 }
 
 func TestARouteFailsOverOnlyToTheSameService(t *testing.T) {
@@ -241,18 +274,18 @@ func TestAFloodOfRoutesCostsOnlyItsRegion(t *testing.T) {
 	e.wantAlarms("late too-many ")
 }
 
-func TestAWildcardHasALimitOfPathsAndARemovalMakesRoom(t *testing.T) {
+func TestAWildcardHasALimitOfPathsAndItsVacantOneMakesRoom(t *testing.T) {
 	var paths []string
 	for i := range route.MaxOfWildcard {
-		paths = append(paths, fmt.Sprint("fra web *.x/p", i))
+		paths = append(paths, fmt.Sprint("iad web *.x/p", i))
 	}
 	e := newEdge(t)
-	e.see(paths...)
-	e.see(append(paths[1:], "fra late *.x/a", "ord other *.x/b")...)
-	e.want("a.x/a 404", "a.x/b other")
+	e.see(append(paths, "iad gone a.y")...)
+	e.see(append(paths, "iad late *.x/a")...)
+	e.want("a.x/a 404", "a.y 503")
 	e.wantAlarms("late too-many ")
-	e.decide("*.x/p0", "", "")
-	e.want("a.x/a late")
+	e.see(append(paths[1:], "iad late *.x/a")...)
+	e.want("a.x/a late", "a.x/p0 404", "a.y 503")
 }
 
 func randomClaims(random *rand.Rand, regions ...string) (claims []string) {

@@ -23,7 +23,7 @@ type decider struct {
 func newDecider(before *Table, claims []Claim, e Edge) *decider {
 	d := &decider{
 		Edge: e, before: make(map[Pattern]Route, len(before.routes)), claims: make(map[Pattern][]Claim, len(claims)),
-		decisions: map[Pattern]Decision{}, home: &Table{}, usage: usage{},
+		decisions: map[Pattern]Decision{}, home: &Table{}, usage: newUsage(),
 		routes: make([]Route, 0, len(before.routes)+1),
 	}
 	for _, r := range before.routes {
@@ -48,6 +48,7 @@ func newDecider(before *Table, claims []Claim, e Edge) *decider {
 		slices.SortFunc(d.claims[p], d.compareClaims)
 		d.refuseUnhealthy(p, before)
 	}
+	d.findSpare()
 	return d
 }
 

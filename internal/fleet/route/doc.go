@@ -5,11 +5,12 @@
 // with Decide:
 //
 //  1. The home's claim wins the URLs that it covers from other regions, with its first healthy machine.
-//     A new foreign claim on a host name of the home is refused.
+//     A new foreign claim on a host name of the home is refused, and so is a new foreign wildcard.
 //  2. Otherwise a route keeps its app, and a free pattern goes to the first claim. Among several, the
 //     edge's order of regions decides, and then the app's name.
-//  3. A route without a claim is vacant: it answers 503, and expires after a day. It serves meanwhile if
-//     the next wider route has the same app, service and region.
+//  3. A route without a claim is vacant: it answers 503, and expires after a day. It gives way to a
+//     narrower claim, and makes room at a limit. It serves if the next wider route has the same app,
+//     service and region.
 //  4. An operator's Decision overrides these rules, but gives no pattern that the home claims to a
 //     foreign claim.
 //

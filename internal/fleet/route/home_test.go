@@ -23,19 +23,21 @@ func TestAWithdrawnTypoAbroadCostsTheHomeNothing(t *testing.T) {
 }
 
 func TestTheHomeWinsWithItsFirstHealthyMachineAndKeepsWhatItHasWon(t *testing.T) {
-	for _, tc := range []struct{ foreign, home, url, reason string }{
-		{"a.x", "a.x", "a.x", "taken"},
-		{"a.x/api", "a.x", "a.x/api", "host-of-home"},
-		{"a.x", "*.x", "a.x", "host-of-home"},
-		{"*.x/api", "*.x", "a.x/api", "host-of-home"},
-		{"a.x", "a.x/api", "a.x/api", ""},
-		{"a.x", "*.x/api", "a.x/api", ""},
-		{"*.x", "a.x/api", "a.x/api", ""},
+	for _, tc := range []struct{ foreign, home, url, reason, withdrawn string }{
+		{"a.x", "a.x", "a.x", "taken", "503"},
+		{"a.x/api", "a.x", "a.x/api", "host-of-home", "far"},
+		{"a.x", "*.x", "a.x", "host-of-home", "far"},
+		{"a.x", "a.x/api", "a.x/api", "", "503"},
+		{"a.x", "*.x/api", "a.x/api", "", "far"},
+		{"*.x", "a.x/api", "a.x/api", "", "503"},
 	} {
 		t.Run(tc.home+" against "+tc.foreign, func(t *testing.T) {
 			foreign := "fra far " + tc.foreign
 			home := "iad web " + tc.home
 			e := newEdge(t)
+			if tc.foreign == "*.x" {
+				e.decide(tc.foreign, "far", "")
+			}
 			e.see(foreign)
 			e.see(foreign, home+" idle")
 			e.want(tc.url + " far")
@@ -51,7 +53,7 @@ func TestTheHomeWinsWithItsFirstHealthyMachineAndKeepsWhatItHasWon(t *testing.T)
 				}
 			}
 			e.see(foreign)
-			e.want(tc.url + " 503")
+			e.want(tc.url + " " + tc.withdrawn)
 		})
 	}
 }
@@ -176,6 +178,7 @@ func TestAClaimThatTakesNoURLFromAnotherRegionNeedsNoHealthyMachine(t *testing.T
 	e := newEdge(t)
 	claims := []string{"fra far *.x", "fra api a.y/api"}
 	e.see(claims...)
+	e.decide("*.x", "far", "")
 	e.decide("a.y/api", "api", "")
 	claims = append(claims, "iad web a.x")
 	e.see(claims...)
@@ -184,22 +187,48 @@ func TestAClaimThatTakesNoURLFromAnotherRegionNeedsNoHealthyMachine(t *testing.T
 	e.wantAlarms()
 }
 
-func TestOnlyAnOlderForeignWildcardKeepsTheRestOfAHostName(t *testing.T) {
+func TestOnlyAnAcceptedForeignWildcardServesTheRestOfAHostName(t *testing.T) {
 	e := newEdge(t)
-	e.see("iad api a.x/api")
+	stored := route.Route{Pattern: route.Pattern{Host: "*.x"}, App: "far", Service: "http", Protocol: "http", Region: "fra"}
+	e.table = route.NewTable("iad", []route.Route{stored}, nil)
 	e.see("iad api a.x/api", "fra far *.x")
-	e.see("iad api a.x/api", "fra far *.x", "iad api b.x/api")
-	e.want("a.x 404", "a.x/api api", "b.x far", "b.x/api api")
+	e.want("a.x 404", "a.x/api api", "b.x far")
+	e.decide("*.x", "far", "")
+	e.want("a.x far", "a.x/api api")
 }
 
-func TestAForeignPathThatTheHomeHasLeftEndsAfterADay(t *testing.T) {
+func TestAVacantRouteOfTheHomeOpensNoOtherPathToAForeignClaim(t *testing.T) {
+	foreign := []string{"fra wide a.x", "fra beside a.x/blog", "fra below a.x/api/v2"}
 	e := newEdge(t)
-	e.see("iad web a.x", "iad api a.x/api")
-	e.see("iad web a.x", "fra api a.x/api")
+	e.see(append(foreign, "iad api a.x/api")...)
+	e.see(foreign...)
+	e.want("a.x 404", "a.x/blog 404", "a.x/api 503", "a.x/api/v2 below")
+	e.see(append(foreign, "iad api a.x/api idle")...)
+	e.want("a.x 404", "a.x/blog 404", "a.x/api api", "a.x/api/v2 api")
+}
+
+func TestARouteThatHasFollowedItsAppAbroadStays(t *testing.T) {
+	home := []string{"iad web a.x", "iad wide *.x", "iad docs *.x/docs"}
+	abroad := append(home, "fra api a.x/api", "fra pay b.x")
+	e := newEdge(t)
+	e.see(append(home, "iad api a.x/api", "iad pay b.x")...)
+	e.see(abroad...)
+	for range 3 { // it restarts just as a day ends
+		e.wait(route.KeepFor - 2*time.Second)
+		e.see(home...)
+		e.wait(time.Second)
+		e.want("a.x/api 503", "b.x 503")
+		if next := route.NextExpiry(e.table, e.Now); !next.After(e.Now) {
+			t.Errorf("the next expiry is at %v, which is past", next)
+		}
+		e.see(abroad...)
+		e.want("a.x/api api", "b.x pay", "b.x/docs pay")
+		e.wantAlarms()
+	}
+	e.see(append(abroad, "iad api2 a.x/api idle")...)
 	e.want("a.x/api api")
-	e.wait(route.KeepFor)
-	e.want("a.x/api web")
-	e.wantAlarms("api host-of-home web")
+	e.see(append(abroad, "iad api2 a.x/api")...)
+	e.want("a.x/api api2")
 }
 
 func TestAnotherRegionDoesNotProlongAVacantRouteOfTheHome(t *testing.T) {
@@ -210,7 +239,7 @@ func TestAnotherRegionDoesNotProlongAVacantRouteOfTheHome(t *testing.T) {
 	e.wait(23 * time.Hour)
 	e.see("iad shop-v2 a.x", "fra shop-v2 a.x")
 	e.want("a.x 503")
-	if got := route.NextExpiry(e.table); !got.Equal(end) {
+	if got := route.NextExpiry(e.table, e.Now); !got.Equal(end) {
 		t.Errorf("it expires at %v, want %v", got, end)
 	}
 	e.wait(end.Sub(e.Now))
@@ -244,6 +273,7 @@ type history struct {
 	won      map[string]bool   // patterns that have had a healthy machine
 	accepted map[string]bool
 	left     map[string]time.Time // when the home withdrew its claim, by pattern
+	former   map[string]string    // the app of that claim, whose route may have followed it abroad
 	foreign  []string
 }
 
@@ -278,6 +308,7 @@ func (h *history) replaceAtHome(pattern string) {
 	}
 	delete(h.home, pattern)
 	delete(h.won, pattern)
+	h.former[pattern] = h.apps[pattern]
 	h.apps[pattern] = h.pick("p", "q", "r")
 	h.left[pattern] = h.Now.Add(time.Second) // when show tells the edge
 }
@@ -310,7 +341,7 @@ func (h *history) owner(url string) string {
 			return h.apps[pattern]
 		case h.home[pattern] != "" && got.Region == h.Home:
 			return "" // its machines have never been healthy
-		case (h.accepted[pattern] || h.isKept(pattern)) && got.String() == pattern:
+		case (h.accepted[pattern] || h.isKept(pattern) || got.App == h.former[pattern]) && got.String() == pattern:
 			return ""
 		}
 	}
@@ -322,7 +353,7 @@ func TestTheHomesURLsLeadToItsAppsWhateverOtherRegionsClaim(t *testing.T) {
 	for seed := range seeded.Range(t, 200) {
 		h := &history{
 			edge: newEdge(t), random: rand.New(rand.NewPCG(seed, 0)), apps: map[string]string{}, home: map[string]string{},
-			won: map[string]bool{}, accepted: map[string]bool{}, left: map[string]time.Time{},
+			won: map[string]bool{}, accepted: map[string]bool{}, left: map[string]time.Time{}, former: map[string]string{},
 		}
 		for range 1 + h.random.IntN(4) {
 			h.apps[h.pick(somePatterns...)] = h.pick("p", "q", "r")

@@ -1,6 +1,10 @@
 package route_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+)
 
 func TestALowerLimitRefusesOnlyNewRoutesOfAForeignRegion(t *testing.T) {
 	e := newEdge(t)
@@ -41,4 +45,35 @@ func TestARouteThatChangesItsRegionIsNotNew(t *testing.T) {
 	e.see(append(full, "ord web a.x")...)
 	e.see(append(full, "fra web a.x")...)
 	e.want("a.x web")
+}
+
+func TestTheOldestVacantRouteOfTheFullRegionMakesRoom(t *testing.T) {
+	e := newEdge(t)
+	e.MaxForeign = 3
+	e.see("iad web home.x", "fra shop shop.x", "fra z z.x", "fra a a.x")
+	e.decide("shop.x", "shop", "")
+	e.see("fra z z.x", "fra a a.x")
+	e.see("fra a a.x")
+	e.see()
+	e.Starting = true
+	e.see("fra first 1.x")
+	e.want("1.x 404", "z.x 503")
+	e.Starting = false
+	e.wait(0)
+	e.want("1.x first", "z.x 404", "a.x 503")
+	e.see("fra first 1.x", "fra second 2.x", "fra third 3.x")
+	e.want("2.x second", "3.x 404", "a.x 404", "shop.x 503", "home.x 503")
+	e.wantAlarms("third too-many ")
+}
+
+func TestAFullHomeOfEndedAppsTakesAsManyNewOnes(t *testing.T) {
+	e := newEdge(t)
+	e.Home = "fra"
+	ended := manyClaims(2 * route.MaxOfRegion)
+	e.see(ended[:route.MaxOfRegion]...)
+	e.see(ended[route.MaxOfRegion:]...)
+	e.want("h0.x 404", "h10000.x app10000", "h19999.x app19999")
+	if got := len(e.table.All()); got != route.MaxOfRegion {
+		t.Errorf("%d routes", got)
+	}
 }

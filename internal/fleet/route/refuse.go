@@ -10,22 +10,25 @@ const maxRefusals = 1000
 // check says why a claim on a free pattern is refused. The Reason is empty if it is not.
 func (d *decider) check(c Claim) Refusal {
 	out := Refusal{Claim: c}
-	site := d.home.site(c.Host)
-	_, hadRoute := d.before[c.Pattern]
-	limit := d.limitOf(c.Region)
-	if d.isAccepted(c) { // previews must not shut out a route that an operator wants
-		limit = MaxOfRegion
-	}
+	closing := d.homeRoutesAgainst(c.Pattern)
 	switch {
-	case !hadRoute && !d.usage.hasRoom(c, limit):
+	case !d.hasRoom(c):
 		out.Reason = TooMany
-	case c.Region == d.Home || d.isAccepted(c):
-	case len(site) > 0:
-		holder, _ := first(site, c.Path)
+	case d.Home == "" || c.Region == d.Home || d.isAccepted(c):
+	case len(closing) > 0:
+		holder, _ := first(closing, c.Path)
 		out.Reason = HostOfHome
-		out.Holder = cmp.Or(holder, site[0])
+		out.Holder = cmp.Or(holder, closing[0])
+	case c.IsWildcard():
+		out.Reason = Wildcard
 	}
 	return out
+}
+
+// homeRoutesAgainst returns the home's routes that close the host name of a foreign pattern.
+func (d *decider) homeRoutesAgainst(p Pattern) []Route {
+	routes := slices.Concat(d.home.byHost[p.Host], d.home.byHost[wildcardOf(p.Host)]) // a vacant route may hide a wildcard
+	return slices.DeleteFunc(routes, func(r Route) bool { return r.givesWayTo(p) })
 }
 
 // refuseUnhealthy takes out the home's claims on a pattern that would win URLs from a foreign app
@@ -61,7 +64,7 @@ func (d *decider) foreignHolder(c Claim, before *Table) (Route, bool) {
 			continue
 		}
 		serving, _ := first(before.site(shared.Host), shared.Path)
-		stays := (r.Accepted || d.decisions[r.Pattern].App == r.App) && r.precedes(c.Pattern)
+		stays := (r.isWelcome() || d.decisions[r.Pattern].App == r.App) && r.precedes(c.Pattern)
 		isClaimed := slices.ContainsFunc(d.claims[r.Pattern], func(own Claim) bool { return own.App == r.App && own.Region != d.Home })
 		if serving.Pattern == r.Pattern && !stays && isClaimed {
 			return r, true

@@ -25,6 +25,16 @@ type Route struct {
 
 	SkipsHome bool `json:"skips_home,omitempty"` // the app's machines in the edge's home do not claim it, so they do not serve it
 	Accepted  bool `json:"accepted,omitempty"`   // an operator has chosen its app
+	Moved     bool `json:"moved,omitempty"`      // it was the home's, and has followed its app abroad
+}
+
+// isWelcome reports whether a foreign route may serve beside the home's routes of the same host name.
+func (r Route) isWelcome() bool { return r.Accepted || r.Moved }
+
+// givesWayTo reports whether the route is vacant, and a narrower pattern may have a part of its URLs.
+func (r Route) givesWayTo(p Pattern) bool {
+	_, overlaps := r.intersect(p)
+	return r.Vacant() && overlaps && p.precedes(r.Pattern)
 }
 
 // Vacant reports whether no machine claims the route. It then answers 503, even if its app has machines.
@@ -49,6 +59,7 @@ type Reason string
 const (
 	Taken      Reason = "taken"        // the route leads to another app or service
 	HostOfHome Reason = "host-of-home" // the claim is foreign, and the home uses its host name
+	Wildcard   Reason = "wildcard"     // the claim is a foreign wildcard, which may cover the proxy's own sites
 	NotHealthy Reason = "not-healthy"  // the claim is the home's, and wins from a foreign route once a machine takes traffic
 	TooMany    Reason = "too-many"     // its region has reached MaxOfRegion, Edge.MaxForeign or MaxOfWildcard
 )
@@ -57,12 +68,9 @@ const (
 type Refusal struct {
 	Claim
 	Reason  Reason
-	Holder  Route // the route that is in its way; zero for TooMany
+	Holder  Route // the route that is in its way; zero for Wildcard and TooMany
 	Decided bool  // no alarm is needed: the Holder has machines, and an operator has chosen it or its successor
 }
-
-// GetsVacancy reports whether the claim's URLs lead to a vacant route, so that they answer 503.
-func (r Refusal) GetsVacancy() bool { return r.Holder.Vacant() && r.Holder.includes(r.Path) }
 
 // Decision is what an operator has said about a pattern. At each edge, the latest one counts.
 type Decision struct {
@@ -72,8 +80,10 @@ type Decision struct {
 	At   time.Time `json:"at"`
 }
 
-// removes reports whether the decision ends a route. One with machines stays until they end, unless it
-// had to be accepted. If they run on for a day, the removal has expired.
+// removes reports whether the decision ends a route that was vacant or accepted at its time. It has no
+// effect on what happens to the route later.
 func (d Decision) removes(r Route) bool {
-	return d.App == "" && !d.At.Before(r.Since) && (r.Accepted || r.Vacant() && r.VacantSince.Sub(d.At) < KeepFor)
+	wasVacant := r.Vacant() && !r.VacantSince.After(d.At)
+	wasAccepted := r.Accepted && !r.Since.After(d.At)
+	return d.App == "" && (wasVacant || wasAccepted)
 }

@@ -68,18 +68,18 @@ func fillVacancy(r *Route, shorter, wildcard []Route) {
 }
 
 // inherit adds a wildcard's routes for the paths that a host name's own routes leave free. Between the home
-// and another region, the home wins, unless an operator has accepted the foreign route.
+// and another region, the home wins, unless the foreign route is welcome, or the home's wildcard is vacant.
 func inherit(home string, own, wildcard []Route) []Route {
+	isOfHome := slices.ContainsFunc(own, func(r Route) bool { return r.Region == home })
 	slices.SortStableFunc(own, longestFirst)
 	out := own
 	for _, w := range wildcard {
 		r, hidden := first(own, w.Path)
 		switch {
-		case w.Region == home && r.Region != home && !r.Accepted:
+		case w.Region == home && !w.Vacant() && r.Region != home && !r.isWelcome():
 			hidden = hidden && r.Path == w.Path // a site has each path once
-		case w.Region != home && !w.Accepted:
-			homeWasFirst := slices.ContainsFunc(own, func(r Route) bool { return r.Region == home && !r.Since.After(w.Since) })
-			hidden = hidden || homeWasFirst
+		case w.Region != home && !w.isWelcome():
+			hidden = hidden || isOfHome
 		}
 		if !hidden {
 			out = append(out, w)

@@ -67,7 +67,7 @@ func (r *Routes) decide(now time.Time) {
 	c.spills.noteRoutes(r.table)
 	r.outdated = false
 	r.regionsVersion = c.regions.version
-	r.expiresAt = route.NextExpiry(r.table)
+	r.expiresAt = route.NextExpiry(r.table, now)
 	r.encoded = nil
 }
 

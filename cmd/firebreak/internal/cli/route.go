@@ -135,7 +135,7 @@ decisions | what operators have decided:
 
 const routeSourcesJSON = `refused | claims that the edges of one home refuse:
   route, app, service, region, home, edges |
-  reason, because | taken, host-of-home, not-healthy or too-many, and the same in words
+  reason, because | taken, host-of-home, wildcard, not-healthy or too-many, and the same in words
   holder, decided | the app that is in its way, and whether an operator has chosen it
   steps | the remedy, as in an alarm:
     text, command, host, destroys |

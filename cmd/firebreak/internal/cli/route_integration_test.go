@@ -53,10 +53,16 @@ func claimsAreRefused(t *testing.T, shared *stage) {
 
 	publish("iad", "m6", "typo", "typo.test=http")
 	waits("explain typo.test", prints("http of app typo."))
-	publish("ams", "m7", "docs", "typo.test/docs=http")
+	publish("ams", "m7", "docs", "typo.test=http")
 	f.workers["iad"].says("withdraw m6", 0)
 	abroad.showsWith(alarm.RouteVacant, "route remove typo.test --home iad", "status").run(2, "removed")
-	waits("explain typo.test/docs", prints("http of app docs."))
+	waits("explain typo.test", prints("http of app docs."))
+
+	publish("ams", "m8", "tenants", "*.tenants.test=http")
+	wildcard := abroad.shows(alarm.RouteWildcard)
+	wildcard.run(1, "*.tenants.test")
+	wildcard.run(0, "accepted")
+	waits("explain a.tenants.test", prints("http of app tenants."))
 
 	for _, c := range []stepID{{alarm.RoutesOverLimit, 1}, {alarm.RoutesRefused, 0}} {
 		seen{Alarm: alarm.New(c.cause, []string{"e1"}, nil), scene: home}.tryPrints(c.index, "two.test")

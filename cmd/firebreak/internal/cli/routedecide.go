@@ -23,8 +23,8 @@ func routeAcceptCommand(e *env) *cobra.Command {
 	return withRouteDecision(e, &cobra.Command{
 		Use: "accept ROUTE APP", Short: "Give a route to an app",
 		Long: `Let an app's claim on a route win, although another app has the route, or the
-edge's home uses its host name. To keep a route where it is, and end the alarm
-about a rival claim, name the app that has it.
+edge's home uses its host name, or it is a wildcard of another region. To keep a
+route where it is, and end the alarm about a rival claim, name the app that has it.
 
 A working route moves only once a healthy machine of the app claims it, so you
 can run this command before you rename an app. While machines in an edge's home
@@ -45,8 +45,8 @@ func routeRemoveCommand(e *env) *cobra.Command {
 another app that claims it, to a shorter route or a wildcard, or get 404. The
 command also takes back a 'route accept', so that edges decide the route anew.
 
-A route that machines still claim stays, and the command says so. If they stop
-claiming it within a day, it ends at that moment.
+A route that machines still claim stays, and the command says so. Run it again
+once they have ended.
 
 Without --home, the edges of all regions obey. The command needs a global node.`,
 		Example: "  firebreak route remove old.example.com",
@@ -161,7 +161,7 @@ func (d decidedRoute) text() string {
 		return subject + "accepted for app " + d.App + ", but no machine of that app claims it, so no request moves until one does"
 	case len(d.ClaimedBy) > 0:
 		return subject + "machines of " + alarm.JoinNames(d.ClaimedBy) + " still claim it, so edges may go on serving it. " +
-			"It ends if they stop claiming it within a day"
+			"To end it, stop them, and run this command again"
 	case !d.existed && d.Complete:
 		return subject + "no edge has it"
 	}

@@ -101,15 +101,18 @@ func TestTroubleOfAnAppLeadsStatusAndFailsOnlyStrict(t *testing.T) {
 	me.sees(ok, "status", "--strict")
 }
 
-func TestARouteThatLosesItsLastMachineLeadsStatusUntilItIsRemoved(t *testing.T) {
+func TestARouteThatItsAppDropsLeadsStatusButNotOneWhoseAppEnds(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, "iad")
 	comesTo(t, ok, words("region list", s.flags...)...)
 	s.workers["iad"].says("publish m1 --app shop --address 10.0.0.1 --port http=80 --route shop.test", 0)
+	s.workers["iad"].says("publish m2 --app preview --address 10.0.0.1 --port http=81 --route preview.test", 0)
 	s.startEdgeOf("e1", s.flags[1], routedEdge("iad"))
+	comesTo(t, hasRow("preview.test", "preview", "http", "active", "iad", "e1"), words("route list", s.flags...)...)
 	comesTo(t, hasRow("shop.test", "shop", "http", "active", "iad", "e1"), words("route list", s.flags...)...)
 
-	s.workers["iad"].says("withdraw m1", 0)
+	s.workers["iad"].says("withdraw m2", 0)
+	s.workers["iad"].says("publish m1 --app shop --address 10.0.0.1 --port http=80 --route store.test", 0)
 	got := comesTo(t, warnsFirst("Route without machines: shop.test at e1"), words("status", s.flags...)...)
 	_, rest, _ := strings.Cut(got.out, "remove it: firebreak ")
 	command, _, _ := strings.Cut(rest, "\n")

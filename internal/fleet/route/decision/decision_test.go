@@ -62,16 +62,6 @@ func TestAFullListHasRoomADayAfterARemoval(t *testing.T) {
 	}
 }
 
-func TestARemovalSparesARouteWhoseMachinesRunOnForADay(t *testing.T) {
-	before := route.NewTable("iad", []route.Route{{Pattern: route.Pattern{Host: "a.x"}, App: "web", Region: "iad", Since: start}}, nil)
-	for age, want := range map[time.Duration]int{time.Hour: 0, 2 * route.KeepFor: 1} {
-		e := route.Edge{Home: "iad", Decisions: []route.Decision{at(1, "a.x", "", "")}, Now: start.Add(age), RunsAtHome: func(string) bool { return false }}
-		if got := route.Decide(before, nil, e).All(); len(got) != want {
-			t.Errorf("the machines end after %v: %+v", age, got)
-		}
-	}
-}
-
 func FuzzAValidDecisionCanBeSavedAndSent(f *testing.F) {
 	f.Add("Shop.example.com/api/", "web", "iad", int64(1))
 	f.Add("a.x", "", "", int64(1)<<62)

@@ -16,7 +16,7 @@ type Refusal struct {
 	App     string       `json:"app"`
 	Service string       `json:"service"`
 	Region  string       `json:"region"`
-	Reason  string       `json:"reason" doc:"taken, host-of-home, not-healthy or too-many"`
+	Reason  string       `json:"reason" doc:"taken, host-of-home, wildcard, not-healthy or too-many"`
 	Holder  string       `json:"holder" doc:"the app that is in its way; empty for none"`
 	Decided bool         `json:"decided" doc:"an operator has accepted the holder or its successor"`
 	Because string       `json:"because"`
@@ -88,10 +88,12 @@ func causeOf(r route.Refusal) alarm.Cause {
 	switch {
 	case r.Reason == route.TooMany:
 		return alarm.RoutesOverLimit
-	case r.GetsVacancy():
-		return alarm.RouteVacant
+	case r.Reason == route.Wildcard:
+		return alarm.RouteWildcard
 	case r.Reason == route.HostOfHome:
 		return alarm.RouteHostOfHome
+	case r.Holder.Vacant():
+		return alarm.RouteVacant
 	case r.Holder.App == r.App:
 		return alarm.RouteServices
 	}
@@ -118,9 +120,6 @@ func argsOf(home string, r route.Refusal, all []route.Refusal) alarm.Args {
 	if !wouldAccept && !r.Decided && !r.Holder.Vacant() {
 		args["keep"] = r.Holder.App
 	}
-	if r.Reason == route.HostOfHome && r.GetsVacancy() { // never together with "keep"
-		args["vacant"] = r.Holder.Pattern.String()
-	}
 	isAccepted := r.Decided && r.Reason == route.Taken && !r.Holder.Accepted
 	if causeOf(r) != alarm.RouteServices && (isAccepted || losesToHome(home, r, all)) {
 		delete(args, "service") // and with it the step that accepts the claim, which would move no request
@@ -138,8 +137,8 @@ func Findings(home string, refusals []route.Refusal) (out alarm.Findings) {
 	for _, failing := range []bool{true, false} {
 		for _, r := range refusals {
 			subject := [3]string{r.Host, r.Path, r.App}
-			if r.Reason == route.TooMany {
-				subject = [3]string{r.Region}
+			if r.Reason == route.TooMany || r.Reason == route.Wildcard { // one for each region, however many previews it has
+				subject = [3]string{r.Region, string(r.Reason)}
 			}
 			if r.Decided || r.Reason == route.NotHealthy || seen[subject] || (causeOf(r) == alarm.RouteVacant) != failing {
 				continue

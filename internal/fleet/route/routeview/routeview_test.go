@@ -124,19 +124,30 @@ func TestAURLHasOnlyTheRefusalsThatKeepItFromAnApp(t *testing.T) {
 	}
 }
 
-func TestAVacantRouteOfTheHomeThatShutsOutAForeignSiteIsCriticalUntilItIsRemoved(t *testing.T) {
+func TestAVacantRouteOfTheHomeThatShutsOutAForeignAppIsCriticalUntilItIsRemoved(t *testing.T) {
 	far := route.ClaimsOf("fra", "far", []string{"a.x", "b.y/2"}, []endpoint.Service{{Port: 80}})
 	edge := route.Edge{Home: "iad", Now: time.Unix(1, 0), RunsAtHome: func(string) bool { return false }, Distance: func(string) int { return 0 }}
-	table := route.Decide(edgeOf("e1", "iad typo *.x", "iad other b.y/1").Table, far, edge)
+	table := route.Decide(edgeOf("e1", "iad typo a.x", "iad other b.y/1").Table, far, edge)
 	got := routeview.Findings("iad", table.Refusals())
-	if len(got) != 2 || got[0].Cause != alarm.RouteVacant || !strings.Contains(got[0].Text, "firebreak route remove '*.x' --home iad") {
+	if len(got) != 2 || got[0].Cause != alarm.RouteVacant || !strings.Contains(got[0].Text, "firebreak route remove a.x --home iad") {
 		t.Fatal(got)
 	}
 	if got[1].Cause != alarm.RouteHostOfHome { // its URL gets 404
 		t.Error(got[1])
 	}
-	edge.Decisions = []route.Decision{{Pattern: route.Pattern{Host: "*.x"}, Home: "iad", At: edge.Now}}
+	edge.Decisions = []route.Decision{{Pattern: route.Pattern{Host: "a.x"}, Home: "iad", At: edge.Now}}
 	if r, _ := route.Decide(table, far, edge).Match("a.x", "/"); r.App != "far" {
 		t.Errorf("after the removal: %+v", r)
+	}
+}
+
+func TestForeignWildcardsAreOneNoticeForEachRegion(t *testing.T) {
+	var lines []string
+	for i := range 2 * routeview.MaxFindings {
+		lines = append(lines, fmt.Sprintf("fra preview *.p%02d.x", i))
+	}
+	got := routeview.Findings("iad", edgeOf("e1", lines...).Table.Refusals())
+	if len(got) != 1 || got[0].Cause != alarm.RouteWildcard || !strings.Contains(got[0].Text, "firebreak route accept '*.p00.x' preview --home iad") {
+		t.Error(got)
 	}
 }

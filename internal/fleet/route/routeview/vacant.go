@@ -8,13 +8,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
-// VacancyWarning returns one warning for all routes of an edge that have answered 503 for
-// [alarm.WarnAfter], because no machine claims them. It describes the one that did so last.
-func VacancyWarning(home string, table *route.Table, now time.Time) (out alarm.Findings) {
+// VacancyWarning returns one warning for all routes of an edge that have answered 503 for [alarm.WarnAfter],
+// although their apps still run. It describes the one that did so last.
+func VacancyWarning(home string, table *route.Table, runs func(app string) bool, now time.Time) (out alarm.Findings) {
 	var vacant []route.Route
 	for _, site := range table.Sites() {
 		for _, r := range site.Routes {
-			if r.Host == site.Host && r.Vacant() && now.Sub(r.VacantSince) >= alarm.WarnAfter {
+			if r.Host == site.Host && r.Vacant() && now.Sub(r.VacantSince) >= alarm.WarnAfter && runs(r.App) {
 				vacant = append(vacant, r)
 			}
 		}

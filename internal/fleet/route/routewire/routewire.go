@@ -54,9 +54,7 @@ func Encode(t *route.Table, q *routerv1.RouteQuery) *routerv1.RouteTable {
 func encodeRoute(r route.Route) *routerv1.Route {
 	m := &routerv1.Route{Route: r.Pattern.String(), App: r.App, Service: r.Service, Protocol: r.Protocol, Region: r.Region, Accepted: r.Accepted}
 	m.SkipsHome = r.SkipsHome
-	if !r.Since.IsZero() {
-		m.SinceUnixMs = r.Since.UnixMilli()
-	}
+	m.Moved = r.Moved
 	if r.Vacant() {
 		m.VacantSinceUnixMs = r.VacantSince.UnixMilli()
 	}
@@ -72,7 +70,7 @@ func encodeRefusal(r route.Refusal) *routerv1.RefusedClaim {
 	return m
 }
 
-// Decode checks a whole message, and returns its table. Its routes lack LeftHome and Displaced.
+// Decode checks a whole message, and returns its table. Its routes lack Since, LeftHome and Displaced.
 func Decode(m *routerv1.RouteTable) (*route.Table, error) {
 	var d decoder
 	if m.GetHome() != "" {
@@ -110,9 +108,7 @@ func (d *decoder) route(m *routerv1.Route) route.Route {
 	}
 	r := route.Route{Pattern: label.Pattern, App: m.GetApp(), Service: label.Service, Protocol: m.GetProtocol(), Region: m.GetRegion(), Accepted: m.GetAccepted()}
 	r.SkipsHome = m.GetSkipsHome()
-	if m.GetSinceUnixMs() > 0 {
-		r.Since = time.UnixMilli(m.GetSinceUnixMs()).UTC()
-	}
+	r.Moved = m.GetMoved()
 	if m.GetVacantSinceUnixMs() > 0 {
 		r.VacantSince = time.UnixMilli(m.GetVacantSinceUnixMs()).UTC()
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,7 +14,7 @@ import (
 )
 
 func routeTo(app, host string) route.Route {
-	return route.Route{Pattern: route.Pattern{Host: host}, App: app, Service: "http", Protocol: "h2c", Region: "iad", SkipsHome: true, Since: time.UnixMilli(1).UTC()}
+	return route.Route{Pattern: route.Pattern{Host: host}, App: app, Service: "http", Protocol: "h2c", Region: "iad", SkipsHome: true, Moved: true}
 }
 
 func TestAHostNameSelectsItsWildcardToo(t *testing.T) {

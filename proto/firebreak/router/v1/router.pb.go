@@ -5548,7 +5548,7 @@ type Route struct {
 	VacantSinceUnixMs int64                  `protobuf:"varint,6,opt,name=vacant_since_unix_ms,json=vacantSinceUnixMs,proto3" json:"vacant_since_unix_ms,omitempty"` // zero while a machine claims it
 	Accepted          bool                   `protobuf:"varint,7,opt,name=accepted,proto3" json:"accepted,omitempty"`                                                // an operator has chosen its app
 	SkipsHome         bool                   `protobuf:"varint,8,opt,name=skips_home,json=skipsHome,proto3" json:"skips_home,omitempty"`                             // the machines in the edge's home do not claim it, so they do not serve it
-	SinceUnixMs       int64                  `protobuf:"varint,9,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`                     // when it got its app
+	Moved             bool                   `protobuf:"varint,10,opt,name=moved,proto3" json:"moved,omitempty"`                                                     // it was the home's, and has followed its app abroad
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -5639,18 +5639,18 @@ func (x *Route) GetSkipsHome() bool {
 	return false
 }
 
-func (x *Route) GetSinceUnixMs() int64 {
+func (x *Route) GetMoved() bool {
 	if x != nil {
-		return x.SinceUnixMs
+		return x.Moved
 	}
-	return 0
+	return false
 }
 
 // RefusedClaim is a route that machines ask for, and do not get.
 type RefusedClaim struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Claim         *Route                 `protobuf:"bytes,1,opt,name=claim,proto3" json:"claim,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`    // taken, host-of-home, not-healthy or too-many
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`    // taken, host-of-home, wildcard, not-healthy or too-many
 	Holder        *Route                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"`    // the route that is in its way; absent for none
 	Decided       bool                   `protobuf:"varint,4,opt,name=decided,proto3" json:"decided,omitempty"` // an operator has chosen the holder
 	unknownFields protoimpl.UnknownFields
@@ -6297,7 +6297,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06routes\x18\x03 \x03(\v2\x1a.firebreak.router.v1.RouteR\x06routes\x12;\n" +
 	"\arefused\x18\x04 \x03(\v2!.firebreak.router.v1.RefusedClaimR\arefused\x12\x1c\n" +
 	"\ttruncated\x18\x05 \x01(\bR\ttruncated\x12\x1a\n" +
-	"\bstarting\x18\x06 \x01(\bR\bstarting\"\x8d\x02\n" +
+	"\bstarting\x18\x06 \x01(\bR\bstarting\"\x85\x02\n" +
 	"\x05Route\x12\x14\n" +
 	"\x05route\x18\x01 \x01(\tR\x05route\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12\x18\n" +
@@ -6307,8 +6307,10 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x14vacant_since_unix_ms\x18\x06 \x01(\x03R\x11vacantSinceUnixMs\x12\x1a\n" +
 	"\baccepted\x18\a \x01(\bR\baccepted\x12\x1d\n" +
 	"\n" +
-	"skips_home\x18\b \x01(\bR\tskipsHome\x12\"\n" +
-	"\rsince_unix_ms\x18\t \x01(\x03R\vsinceUnixMs\"\xa6\x01\n" +
+	"skips_home\x18\b \x01(\bR\tskipsHome\x12\x14\n" +
+	"\x05moved\x18\n" +
+	" \x01(\bR\x05movedJ\x04\b\t\x10\n" +
+	"\"\xa6\x01\n" +
 	"\fRefusedClaim\x120\n" +
 	"\x05claim\x18\x01 \x01(\v2\x1a.firebreak.router.v1.RouteR\x05claim\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x122\n" +

@@ -35,7 +35,7 @@ var manual = []incident{
 	{"a bad deploy spills", func(s *shop) { s.failChecks("shop", 4) }, `traffic spills: shop in iad`, true},
 	{"a row is held", (*shop).publishRefusedMachine, `Changes held: shop in iad`, true},
 	{"a path is closed", func(s *shop) { s.closePath("e1", "ams/w1") }, `Path closed: edge e1 cannot reach region ams`, true},
-	{"an app is gone everywhere", func(s *shop) { s.withdraw("pay") }, `Route without machines: pay.test`, true},
+	{"a deploy drops a route", func(s *shop) { s.dropRoute("pay") }, `Route without machines: pay.test`, true},
 	{"an edge is dead", hit("e1", kill), `Edge disconnected: e1`, true},
 	{"an edge hangs", hit("e1", suspend), `Edge disconnected: e1`, true},
 	{"a disk is full", hit("iad/w2", fillDisk), `Cannot write to disk: iad/w2`, true},

@@ -98,10 +98,10 @@ func (s *shop) failChecks(app string, count int) {
 	}
 }
 
-func (s *shop) withdraw(app string) {
+func (s *shop) dropRoute(app string) {
 	for _, m := range s.machines {
 		if m.app == app {
-			s.must("machine", "withdraw", m.id, "--socket", m.worker.path("socket"))
+			s.must("machine", "publish", m.id, "--app", app, "--address", m.worker.ip, "--port", fmt.Sprint("http=", m.port), "--socket", m.worker.path("socket"))
 		}
 	}
 }
