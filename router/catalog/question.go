@@ -108,7 +108,7 @@ func judge(q *regionv1.EdgeQuestion, view View, table *route.Table, home string)
 		case listed && !isFirst:
 			return fmt.Errorf("it uses %s only as a backup: if the worker or its region is drained, use --ready", id)
 		case !listed && routed:
-			return fmt.Errorf("none of its routes leads to %s", id)
+			return fmt.Errorf("none of its routes leads to %s: check its key route, or use --ready if it needs none", id)
 		case !listed:
 			return fmt.Errorf("it does not use %s", id)
 		}

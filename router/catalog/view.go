@@ -37,13 +37,11 @@ import (
 //	}
 type Endpoint = core.Endpoint
 
-// HostNames are the host names and wildcards in the labels of routes. Route.LeadsTo reads them. In the
-// home, only Own is set.
+// HostNames are the host names and wildcards in the labels of a machine's routes. It serves only these
+// hosts. Route.LeadsTo reads them.
 //
 //	type HostNames struct {
-//		Own    []string // of one machine
-//		Region []string // of all current machines of its app in its region, even those that take no traffic
-//		App    []string // the same, in all regions that the proxy may use
+//		Own []string // sorted
 //	}
 type HostNames = core.HostNames
 

@@ -5,8 +5,8 @@
 //  1. The candidates are the current machines that have started, and have an address and a
 //     weight above 0, and those that terminate: see Of.
 //  2. The proxy's place decides which of them it may use, and their order: see Place and Place.Admit.
-//  3. For a service or a tag, only the candidates that have it count. For a route, those of other host
-//     names do not: see ServesHost.
+//  3. For a service or a tag, only the candidates that have it count. For a route, only those that name
+//     its host do: see ServesHost.
 //  4. An address, port and protocol belong to the first of these machines that has them.
 //  5. The home and then each further region takes min(1, 2 × healthy ÷ started) of the traffic that
 //     is left: see divide. Some other machines are backups: see role. A healthy home has no

@@ -23,7 +23,7 @@ func sameIdentity(a, b *Endpoint) bool {
 }
 
 func sameHostNames(a, b *HostNames) bool {
-	return a == b || a != nil && b != nil && slices.Equal(a.Own, b.Own) && slices.Equal(a.Region, b.Region) && slices.Equal(a.App, b.App)
+	return a == b || a != nil && b != nil && slices.Equal(a.Own, b.Own)
 }
 
 func sameState(a, b *Endpoint) bool {

@@ -1,10 +1,6 @@
 package core
 
-import (
-	"slices"
-
-	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-)
+import "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 
 // canWakeAtHome reports whether a sleeping machine is in the home, on a worker that is up or only restarts.
 func canWakeAtHome(e *Endpoint) bool { return endpoint.AtHome(e) && (!e.Suspect || e.Restarting) }
@@ -26,24 +22,6 @@ func fellAsleepAtHome(before, now []Endpoint) bool {
 		}
 	}
 	return false
-}
-
-// awakeNames returns the home's host names, without those that have sleeping machines and no candidate.
-// Their traffic leaves the home by plan, so it is no spill.
-func awakeNames(ofHome []*HostNames, atHome, asleep []Endpoint) []*HostNames {
-	if len(ofHome) == 0 || len(asleep) == 0 {
-		return ofHome
-	}
-	sleeps := map[*HostNames]bool{}
-	for i := range asleep {
-		if canWakeAtHome(&asleep[i]) {
-			sleeps[asleep[i].HostNames] = true
-		}
-	}
-	for i := range atHome {
-		delete(sleeps, atHome[i].HostNames)
-	}
-	return slices.DeleteFunc(slices.Clone(ofHome), func(names *HostNames) bool { return sleeps[names] })
 }
 
 // keepIfSame returns the earlier list of sleeping machines if the next one equals it. So a reader

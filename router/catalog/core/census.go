@@ -102,39 +102,16 @@ func (all censuses) of(region string) census {
 	return census{}
 }
 
-// updateNames gives host names to the labels that have come, and forgets those that have gone. Outside the
-// home, the names describe the whole app, and readers may have them. So it replaces them all if a label has
-// come or gone, and returns the successor of each.
-func (all censuses) updateNames(home string) (renamed map[*HostNames]*HostNames) {
-	changed := false
-	wasShared := map[*HostNames]bool{}
+// updateNames gives host names to the labels that have come, and forgets those that have gone.
+func (all censuses) updateNames() {
 	for i := range all {
-		for _, names := range all[i].names { // in any order
-			wasShared[names] = true
-		}
-		changed = all[i].updateNames() || changed
+		all[i].updateNames()
 	}
-	if !changed {
-		return nil
-	}
-	renamed = map[*HostNames]*HostNames{}
-	byRegion := map[string][]*HostNames{}
-	for _, r := range all {
-		for labels, names := range r.names { // in any order
-			if r.region != home && wasShared[names] {
-				r.names[labels] = &HostNames{Own: names.Own}
-				renamed[names] = r.names[labels]
-			}
-			byRegion[r.region] = append(byRegion[r.region], r.names[labels])
-		}
-	}
-	route.ShareHostNames(byRegion, home)
-	return renamed
 }
 
-func (r *census) updateNames() (changed bool) {
+func (r *census) updateNames() {
 	if len(r.kinds)+len(r.names) == 0 {
-		return false
+		return
 	}
 	before := r.names
 	r.names = make(map[fields]*HostNames, len(before))
@@ -143,11 +120,9 @@ func (r *census) updateNames() (changed bool) {
 		if names == nil {
 			unread := k.labels
 			names = route.HostNamesOf(unread.strings(nil))
-			changed = true
 		}
 		r.names[k.labels] = names
 	}
-	return changed || len(r.names) != len(before)
 }
 
 // routeClaims returns the distinct claims of a region's machines. Those of machines that take traffic hide

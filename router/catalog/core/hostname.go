@@ -1,7 +1,6 @@
 package core
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
@@ -25,66 +24,51 @@ func (p *part) nameHosts(byLabels map[fields]*HostNames, machines, asleep []Endp
 	}
 }
 
-// rename returns the machines with the successors of their HostNames. It does not modify them.
-func rename(machines []Endpoint, successors map[*HostNames]*HostNames) []Endpoint {
-	out := machines
-	for i := 0; i < len(machines) && len(successors) > 0; i++ {
-		if next := successors[machines[i].HostNames]; next != nil {
-			if sameSlice(out, machines) {
-				out = slices.Clone(machines)
-			}
-			out[i].HostNames = next
-		}
-	}
-	return out
-}
-
 // worstSpill returns the largest percentage of traffic that leaves the home: of the whole app, or of one of
 // the home's host names. Healthy staging machines must not hide that production spills.
 func worstSpill(offered []Endpoint, r roster, home census) int {
 	percent := endpoint.Abroad(offered)
 	atHome := endpoint.HomeOf(r.candidates)
-	if len(home.names) < 2 || len(atHome) == len(r.candidates) {
-		return percent
-	}
-	ofHome := awakeNames(slices.Collect(maps.Values(home.names)), atHome, r.asleep)
-	if len(ofHome) < 2 {
+	if len(home.names) == 0 || len(atHome) == len(r.candidates) {
 		return percent
 	}
 	index := endpoint.NewHostIndex(r.candidates)
-	tried := map[string]bool{"": true}
-	for _, names := range ailing(ofHome, atHome) {
-		for _, host := range names.Own {
-			if percent == 100 {
-				return percent
-			}
-			if key := index.Key(endpoint.Selector{Host: host}); !tried[key] {
-				tried[key] = true
-				percent = max(percent, index.Abroad(host))
-			}
+	for _, host := range shortHosts(home, atHome, r.asleep) {
+		if percent == 100 {
+			break
 		}
+		ofHost, _ := endpoint.Offered(index.Serving(host))
+		percent = max(percent, endpoint.Abroad(ofHost))
 	}
 	return percent
 }
 
-// health counts the machines that have the same labels.
-type health struct{ all, started, healthy int }
-
-// ailing returns the host names that may spill: those without machines, and those with an unhealthy one. It omits
-// the latter if each label has enough healthy machines, because a host that several labels serve then has enough too.
-func ailing(all []*HostNames, machines []Endpoint) []*HostNames {
-	counts := healthByNames(machines)
-	anyIsShort := false
-	for _, h := range counts { // in any order
-		anyIsShort = anyIsShort || endpoint.Capacity(h.healthy, h.started) < 1
+// shortHosts returns the hosts in those labels of the home that have too few healthy machines. Labels whose
+// machines all sleep do not count: their traffic leaves the home by plan, so it is no spill.
+func shortHosts(home census, atHome, asleep []Endpoint) (hosts []string) {
+	sleeps := map[*HostNames]bool{}
+	for i := range asleep {
+		if canWakeAtHome(&asleep[i]) {
+			sleeps[asleep[i].HostNames] = true
+		}
 	}
-	out := slices.DeleteFunc(all, func(names *HostNames) bool {
+	counts := healthByNames(atHome)
+	for _, names := range home.names { // in any order
 		h := counts[names]
-		return h != nil && (h.healthy == h.all || !anyIsShort)
-	})
-	slices.SortFunc(out, func(a, b *HostNames) int { return slices.Compare(a.Own, b.Own) })
-	return out
+		isShort := !sleeps[names]
+		if h != nil {
+			isShort = endpoint.Capacity(h.healthy, h.started) < 1
+		}
+		if isShort {
+			hosts = append(hosts, names.Own...)
+		}
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
 }
+
+// health counts the machines that have the same labels.
+type health struct{ started, healthy int }
 
 func healthByNames(machines []Endpoint) map[*HostNames]*health {
 	counts := map[*HostNames]*health{}
@@ -98,7 +82,6 @@ func healthByNames(machines []Endpoint) map[*HostNames]*health {
 			h = &health{}
 			counts[e.HostNames] = h
 		}
-		h.all++
 		if endpoint.Started(e) {
 			h.started++
 		}

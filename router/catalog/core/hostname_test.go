@@ -1,17 +1,24 @@
 package core_test
 
 import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-func TestAMachineOfOtherHostsServesNoRouteThatItsRegionClaims(t *testing.T) {
+func TestAMachineServesOnlyTheHostsThatItNames(t *testing.T) {
 	starts := func(m *regionv1.Machine) {
 		m.State = regionv1.MachineState_MACHINE_STATE_STARTING
 		m.Routable = false
@@ -32,8 +39,11 @@ func TestAMachineOfOtherHostsServesNoRouteThatItsRegionClaims(t *testing.T) {
 		spills        int
 	}{
 		"each has its own": {machines{shop, staging}, "http m1", "http m2", 0},
-		"a machine without a label serves both": {
-			machines{shop, staging, labelled("iad", 3, "", unlabelled)}, "http m1 m3", "http m2 m3", 0,
+		"a machine without a label serves neither": {
+			machines{shop, staging, labelled("iad", 3, "", unlabelled)}, "http m1", "http m2", 0,
+		},
+		"a machine without a label hides no spill": {
+			machines{failingShop, labelled("iad", 2, "", unlabelled), labelled("ams", 3, "*.x")}, "http m3", "http m3", 1,
 		},
 		"a wildcard is a claim": {machines{shop, staging, labelled("iad", 3, "*.x")}, "http m1 m3", "http m2 m3", 0},
 		"another path is the same host": {
@@ -45,14 +55,20 @@ func TestAMachineOfOtherHostsServesNoRouteThatItsRegionClaims(t *testing.T) {
 		"production spills": {
 			machines{failingShop, staging, labelled("ams", 3, "shop.x"), labelled("ams", 4, "staging.x")}, "http m3", "http m2", 1,
 		},
-		"a region without a claim is a backup": {
-			machines{failingShop, staging, labelled("ams", 3, "eu.x")}, "http m3", "http m2", 1,
+		"a region with another host is no backup": {
+			machines{failingShop, staging, labelled("ams", 3, "eu.x")}, "http m1", "http m2", 0,
+		},
+		"a region that names both hosts is a backup": {
+			machines{failingShop, staging, labelled("ams", 3, "", traits(`"routes": ["eu.x", "shop.x"]`))}, "http m3", "http m2", 1,
+		},
+		"a region without a label is no backup": {
+			machines{failingShop, staging, labelled("ams", 3, "", unlabelled)}, "http m1", "http m2", 0,
 		},
 		"a claim abroad counts while it starts": {
 			machines{failingShop, staging, labelled("ams", 3, "shop.x", starts), labelled("ams", 4, "staging.x")}, "http m1", "http m2", 0,
 		},
-		"a region with only staging is a backup": {
-			machines{failingShop, staging, labelled("ams", 3, "staging.x")}, "http m3", "http m2", 1,
+		"a region with only staging is no backup": {
+			machines{failingShop, staging, labelled("ams", 3, "staging.x")}, "http m1", "http m2", 0,
 		},
 		"a host that has only failing machines spills": {
 			machines{labelled("iad", 1, "", traits(`"routes": ["a.x", "shop.x"]`), fails), labelled("iad", 4, "a.x"), staging, labelled("ams", 3, "shop.x")},
@@ -73,6 +89,63 @@ func TestAMachineOfOtherHostsServesNoRouteThatItsRegionClaims(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The judge reads the labels itself. The app is sometimes large enough for a ledger.
+func TestWhateverTheLabelsARequestReachesOnlyAMachineThatNamesItsHost(t *testing.T) {
+	labels := []string{"shop.x", "shop.x/api", "staging.x", "*.x", "eu.y", "*.y", "my_branch.x", ""}
+	for seed := range seeded.Range(t, 100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		c := startedWithRoutes()
+		machines := []int{4, 4, 4, 10, 150}[random.IntN(5)]
+		labelsOf := map[string][]string{}
+		for step := range machines + 20 {
+			n := step % machines
+			var own []string
+			for range random.IntN(3) {
+				own = append(own, labels[random.IntN(len(labels))])
+			}
+			labelsOf[fmt.Sprint("m", n)] = own
+			c.feed(labelled([]string{"iad", "ams"}[n%2], n, "", func(m *regionv1.Machine) {
+				list, _ := json.Marshal(own)
+				m.Metadata = fmt.Sprintf(`{"firebreak":{"routes":%s}}`, list)
+				m.Suspect = random.IntN(5) == 0
+				if random.IntN(3) == 0 {
+					routertest.Failing(m)
+					m.State = regionv1.MachineState_MACHINE_STATE_STARTED
+				}
+			}))
+			for _, url := range []string{"shop.x/", "shop.x/api", "staging.x/", "other.x/", "eu.y/", "my_branch.x/"} {
+				host, path, _ := strings.Cut(url, "/")
+				names := func(label string) bool {
+					named, _, _ := strings.Cut(label, "/")
+					return named == host && !strings.Contains(host, "_") || named == "*"+host[len(host)-2:]
+				}
+				for _, id := range c.machinesOf(host, "/"+path) {
+					if !slices.ContainsFunc(labelsOf[id], names) {
+						t.Fatalf("seed %d, step %d: %s reaches %s, which has the labels %q", seed, step, url, id, labelsOf[id])
+					}
+				}
+			}
+		}
+	}
+}
+
+// machinesOf returns the machines to which a URL leads, as the catalog's Transport and as an edge find them.
+func (c *catalog) machinesOf(host, path string) (ids []string) {
+	r, found := c.Routes.Table(now).Match(host, path)
+	if !found {
+		return nil
+	}
+	candidates := c.app.Candidates
+	if candidates == nil {
+		candidates = c.app.Endpoints
+	}
+	selector := route.SelectorOf(r)
+	for _, target := range slices.Concat(endpoint.Select(candidates, selector, ""), endpoint.NewHostIndex(candidates).Select(selector, "")) {
+		ids = append(ids, target.Machine)
+	}
+	return ids
 }
 
 func TestProductionSpillsBesideStagingOnOneHost(t *testing.T) {

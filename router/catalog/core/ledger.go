@@ -90,9 +90,7 @@ func (ch chooser) updateRoster() roster {
 	lost := l.regions.count(before, -1, c.KeepRoutes)
 	if gained || lost {
 		c.Routes.collectClaims(ch.name, l.regions)
-		renamed := l.regions.updateNames(c.Place.Home)
-		r.candidates = rename(r.candidates, renamed)
-		r.asleep = rename(r.asleep, renamed)
+		l.regions.updateNames()
 	}
 	oldCandidates, oldAsleep := ch.decode(before, l.regions, 0)
 	candidates, asleep := ch.decode(after, l.regions, 0)

@@ -72,7 +72,7 @@ func (ch chooser) newRoster() roster {
 		}
 	}
 	regions.count(parts, +1, c.KeepRoutes)
-	regions.updateNames(c.Place.Home)
+	regions.updateNames()
 	c.Routes.collectClaims(ch.name, regions)
 	candidates, asleep := ch.decode(parts, regions, ch.claims)
 	refusals := c.admit(nil, candidates)

@@ -10,15 +10,15 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// Pool is the machines of an app that speak one protocol on one service. Several routes can share it.
+// Pool is the machines of an app that speak one protocol on one service. The routes of one host can share it.
 type Pool struct {
 	App, Service string
 	Protocol     string // http, h2c or https
 	SkipsHome    bool   // as in route.Route
-	Host         string // it has only the machines that serve this host name or wildcard; empty for all
+	Host         string // it has only the machines that serve this host name or wildcard; empty for a private app
 }
 
-// PoolOf returns the pool of a route, which SharedPools merges with others. A vacant route must not use it.
+// PoolOf returns the pool of a route. A vacant route must not use it.
 func PoolOf(r route.Route) Pool {
 	return Pool{App: r.App, Service: r.Service, Protocol: r.Protocol, SkipsHome: r.SkipsHome, Host: r.Host}
 }

@@ -25,14 +25,17 @@ func routed(routes ...string) func(*regionv1.Machine) {
 	return func(m *regionv1.Machine) { m.Metadata, _ = trait.Set("", trait.Traits{Routes: routes}) }
 }
 
-func TestRoutesWithTheSameMachinesShareAPool(t *testing.T) {
+func TestEachHostHasAPoolOfTheMachinesThatNameIt(t *testing.T) {
 	t.Parallel()
 	r := routertest.Start(t)
-	r.Set("web", healthy("iad", "a", "10.0.0.1", routed("a.test", "*.b.test/api")))
+	r.Set("web",
+		healthy("iad", "a", "10.0.0.1", routed("a.test", "a.test/api")),
+		healthy("iad", "b", "10.0.0.2", routed("*.b.test/api")),
+		healthy("iad", "unlabelled", "10.0.0.3"))
 	p := pooltest.Connect(t, start(t, r, catalog.Config{Routes: true}).target, &request{Routes: true})
-	p.Until(func() bool { return p.RoutesComplete && len(p.Routes) == 2 })
-	name := p.Match("a.test", "/").GetPool()
-	if len(p.Pools) != 1 || p.Match("x.b.test", "/api/v1").GetPool() != name || p.Pools[name].String() != "10.0.0.1:80" {
+	p.Until(func() bool { return p.RoutesComplete && len(p.Routes) == 2 && len(p.Pools) == 2 })
+	machines := func(host string) string { return p.Pools[p.Match(host, "/api/v1").GetPool()].String() }
+	if machines("a.test") != "10.0.0.1:80" || machines("x.b.test") != "10.0.0.2:80" {
 		t.Fatal(p.Routes, p.Pools)
 	}
 	r.Set("web")

@@ -1,8 +1,6 @@
 package template
 
 import (
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,8 +9,8 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
-// burst batches the new routes of other regions. It never holds back a route of the home, a change of a
-// route that the proxy has, or a change of that route's machines. The zero burst holds back nothing.
+// burst batches the new host names of other regions: see newForeignHosts. It holds back no other change. The
+// zero burst holds back nothing.
 type burst struct {
 	notBefore time.Time // no wait begins earlier, because an edge that starts hears of the regions one by one
 	until     time.Time // new foreign routes wait until then
@@ -35,7 +33,7 @@ func (j *job) noteForeignRoutes(seen *snapshot, now time.Time) {
 	if j.home.loaded == nil || now.Before(b.notBefore) || now.Before(b.until) {
 		return
 	}
-	if len(newForeignRoutes(j.home.loaded.routes, seen.routes, j.cfg.Catalog.Home())) > 0 {
+	if len(newForeignHosts(j.home.loaded.routes, seen.routes, j.cfg.Catalog.Home())) > 0 {
 		b.until = now.Add(patience.ForeignRoutes)
 	}
 }
@@ -48,52 +46,45 @@ func (j *job) holdBackBurst(seen *snapshot, now time.Time) {
 	}
 	home := j.cfg.Catalog.Home()
 	table := backend.Routes(j.cfg.Catalog)
-	waiting := newForeignRoutes(j.home.loaded.routes, table, home)
-	vacancies := vacanciesOf(table)
-	maps.DeleteFunc(waiting, func(p route.Pattern, app string) bool { return vacancies[vacancy{app, p.Host}] })
+	waiting := newForeignHosts(j.home.loaded.routes, table, home)
 	j.burst.waiting = len(waiting) > 0
-
-	routes := slices.DeleteFunc(slices.Clone(table.All()), func(r route.Route) bool { return waiting[r.Pattern] != "" })
-	seen.routes = route.NewTable(home, routes, nil)
 	seen.waitingApps = map[string]bool{}
-	for _, app := range waiting {
-		_, loaded := j.home.loaded.private[app]
-		seen.waitingApps[app] = !loaded && len(j.home.machines[app]) == 0
+	var routes []route.Route
+	for _, r := range table.All() {
+		if !waiting[r.Host] {
+			routes = append(routes, r)
+			continue
+		}
+		_, loaded := j.home.loaded.private[r.App]
+		seen.waitingApps[r.App] = !loaded && len(j.home.machines[r.App]) == 0
 	}
+	seen.routes = route.NewTable(home, routes, nil)
 }
 
-// newForeignRoutes returns the app of each foreign route whose pattern the earlier table lacks. A nil table
+// newForeignHosts returns the host names whose routes may wait, because no other route would get their requests
+// meanwhile. Such a name is new, is not used by the home, and is neither a wildcard nor below one. A nil table
 // has no routes.
-func newForeignRoutes(before, after *route.Table, home string) map[route.Pattern]string {
-	apps := map[route.Pattern]string{}
+func newForeignHosts(before, after *route.Table, home string) map[string]bool {
 	if after == nil {
-		return apps
+		return nil
+	}
+	served := map[string]bool{}
+	if before != nil {
+		for _, site := range before.Sites() {
+			served[site.Host] = true
+		}
 	}
 	for _, r := range after.All() {
-		if r.Region != home {
-			apps[r.Pattern] = r.App
+		if r.Region == home || r.IsWildcard() {
+			served[r.Host] = true
 		}
 	}
-	if before != nil {
-		for _, r := range before.All() {
-			delete(apps, r.Pattern)
+	hosts := map[string]bool{}
+	for _, site := range after.Sites() {
+		_, domain, _ := strings.Cut(site.Host, ".")
+		if !served[site.Host] && !served["*."+domain] {
+			hosts[site.Host] = true
 		}
 	}
-	return apps
-}
-
-// vacancy is a host name or wildcard under which a new route may cover a vacant route of the same app. The
-// app has then widened its label, and its old URLs would get 503 while the new route waited.
-type vacancy struct{ app, host string }
-
-func vacanciesOf(table *route.Table) map[vacancy]bool {
-	vacancies := map[vacancy]bool{}
-	for _, r := range table.All() {
-		if r.Vacant() {
-			_, domain, _ := strings.Cut(r.Host, ".")
-			vacancies[vacancy{r.App, r.Host}] = true
-			vacancies[vacancy{r.App, "*." + domain}] = true
-		}
-	}
-	return vacancies
+	return hosts
 }

@@ -2,8 +2,11 @@ package template
 
 import (
 	"errors"
+	"maps"
 	"testing"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
 // newBurstProxy returns a proxy that has loaded its first foreign route, far.test, in second 0.
@@ -54,10 +57,34 @@ func TestMachinesAndRoutesOfTheHomeWaitForNoBurst(t *testing.T) {
 }
 
 func TestAWidenedLabelWaitsForNoBurst(t *testing.T) {
+	p := newRouteProxy(t, routeList, 0)
+	p.set("far", claiming("ams", "10.0.1.1", "far.test/api"))
+	p.wantInSecond(0, ";far.test/api far;web.test web;", 2)
+	p.set("pr1", claiming("ams", "10.0.1.2", "pr1.test"))
+	p.set("far", claiming("ams", "10.0.1.1", "far.test"))
+	p.wantInSecond(1, ";far.test/api far;far.test far;web.test web;", 3)
+}
+
+func TestARouteBelowAServedOneWaitsForNoBurst(t *testing.T) {
 	p := newBurstProxy(t, routeList)
 	p.set("pr1", claiming("ams", "10.0.1.2", "pr1.test"))
-	p.set("far", claiming("ams", "10.0.1.1", "*.test"))
-	p.wantInSecond(1, ";*.test far;far.test far;web.test web;", 3)
+	p.set("api", claiming("ams", "10.0.1.3", "far.test/api"))
+	p.wantInSecond(1, ";far.test/api api;far.test far;web.test web;", 3)
+}
+
+func TestAHostWaitsOnlyIfNoOtherRouteWouldGetItsRequests(t *testing.T) {
+	table := func(region string, hosts ...string) (routes []route.Route) {
+		for _, host := range hosts {
+			routes = append(routes, route.Route{Pattern: route.Pattern{Host: host}, Region: region})
+		}
+		return routes
+	}
+	before := route.NewTable("iad", table("ams", "*.old", "far.test"), nil)
+	foreign := table("ams", "*.old", "a.old", "*.new", "a.new", "a.home", "far.test", "pr.test")
+	after := route.NewTable("iad", append(foreign, table("iad", "*.home")...), nil)
+	if got := newForeignHosts(before, after, "iad"); !maps.Equal(got, map[string]bool{"pr.test": true}) {
+		t.Errorf("%v wait, want only pr.test", got)
+	}
 }
 
 func TestTheRoutesThatReachAStartingEdgeAreNoBurst(t *testing.T) {

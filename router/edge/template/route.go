@@ -86,7 +86,7 @@ func (r Route) Endpoints() []Endpoint {
 	return r.pool().Endpoints()
 }
 
-func (r Route) pool() Pool { return Pool{r.pass.sharedPool(r.own), r.pass} }
+func (r Route) pool() Pool { return Pool{r.own, r.pass} }
 
 // Pool is the machines behind routes or behind a private name, as templates see them.
 type Pool struct {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -18,9 +19,8 @@ type routing struct {
 	table        *route.Table // of sites
 	sites        []Site
 	caddy        *Caddy
-	private      map[string]backend.Pool // by app
-	sharing      backend.SharedPools
-	shared       map[backend.Pool]backend.Pool // results of sharing
+	private      map[string]backend.Pool        // by app
+	indexes      map[string]*endpoint.HostIndex // by app
 	endpoints    map[backend.Pool][]Endpoint
 	usable       *certdir.Set // without the rejected certificates
 	certificates map[*certdir.Certificate]*Certificate
@@ -153,20 +153,6 @@ func (p *pass) pools() ([]Pool, error) {
 	return slices.Compact(pools), err
 }
 
-// sharedPool returns the pool that the proxy gets for a route. It reads the same machines as poolEndpoints,
-// so no file has a machine in the pool of another host.
-func (p *pass) sharedPool(own backend.Pool) backend.Pool {
-	if p.routing.shared == nil {
-		p.routing.shared = map[backend.Pool]backend.Pool{}
-	}
-	shared, known := p.routing.shared[own]
-	if !known {
-		shared = p.routing.sharing.Of(own, p.candidatesOf(own.App))
-		p.routing.shared[own] = shared
-	}
-	return shared
-}
-
 func (p *pass) candidatesOf(app string) []catalog.Endpoint {
 	p.apps[app] = true
 	return p.seen.candidates(p.lookup(app).Candidates)
@@ -175,10 +161,13 @@ func (p *pass) candidatesOf(app string) []catalog.Endpoint {
 func (p *pass) poolEndpoints(pool backend.Pool) []Endpoint {
 	if p.routing.endpoints == nil {
 		p.routing.endpoints = map[backend.Pool][]Endpoint{}
+		p.routing.indexes = map[string]*endpoint.HostIndex{}
+	}
+	if p.routing.indexes[pool.App] == nil {
+		p.routing.indexes[pool.App] = endpoint.NewHostIndex(p.candidatesOf(pool.App))
 	}
 	if p.routing.endpoints[pool] == nil {
-		candidates := p.candidatesOf(pool.App)
-		p.routing.endpoints[pool] = p.endpointsOf(p.routing.sharing.Select(pool, candidates, p.inputs.cfg.Catalog.Locality()))
+		p.routing.endpoints[pool] = p.endpointsOf(p.routing.indexes[pool.App].Select(pool.Selector(), p.inputs.cfg.Catalog.Locality()))
 	}
 	return p.routing.endpoints[pool]
 }

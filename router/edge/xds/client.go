@@ -135,7 +135,6 @@ func (c *client) markChanges(since catalog.Cursor) catalog.Cursor {
 	}
 	if c.routes != nil {
 		c.routes.updatePrivate(apps, all)
-		c.routes.updatePools(apps, all)
 	}
 	return next
 }

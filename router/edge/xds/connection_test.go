@@ -30,7 +30,7 @@ func poolCluster(t *testing.T, protocol string, proxy backend.Proxy) *clusterv3.
 		}
 		for _, packed := range resp.GetResources() {
 			cluster := &clusterv3.Cluster{}
-			if packed.UnmarshalTo(cluster) == nil && cluster.GetName() == "web/http/"+protocol {
+			if packed.UnmarshalTo(cluster) == nil && cluster.GetName() == "web+a.test/http/"+protocol {
 				return cluster
 			}
 		}

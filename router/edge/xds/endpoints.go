@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 // overprovisioning makes Envoy use a priority alone while one of 100 machines in it works. By
@@ -28,8 +27,7 @@ type locality struct {
 //
 // Envoy shares the load by the weights of endpoints. A gRPC client shares it by the weights of
 // localities, and evenly within each. So it gets a locality for each region and weight.
-func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLoadAssignment {
-	backends, _ := c.pool(name, view)
+func (c *client) endpoints(name string, backends []endpoint.Target) *endpointv3.ClusterLoadAssignment {
 	// Both refuse all endpoints if the sum of their weights has more than 32 bits.
 	backends = endpoint.Scale(backends, 1, uint16(min(math.MaxUint16, math.MaxUint32/uint64(max(1, len(backends))))))
 	out := &endpointv3.ClusterLoadAssignment{

@@ -26,7 +26,7 @@ func heavyMachines(n int) []catalog.Endpoint {
 
 func encodeEndpoints(tb testing.TB, machines []catalog.Endpoint) []byte {
 	c := &client{server: &Server{cfg: Config{Catalog: &catalog.Client{}}}}
-	encoded, err := proto.Marshal(c.endpoints("web", catalog.View{Candidates: machines}))
+	encoded, err := proto.Marshal(c.endpoints("web", c.targets("web", catalog.View{Candidates: machines}, nil)))
 	if err != nil {
 		tb.Fatal(err)
 	}

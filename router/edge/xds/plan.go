@@ -6,7 +6,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
@@ -17,7 +16,6 @@ type plan struct {
 	files    *userFiles
 	sites    []route.Site
 	private  []backend.Pool
-	apps     map[string]appPools // those that have routes
 	clusters map[string][]string // names by app
 
 	settings map[string]*trial // by the text of the file
@@ -33,12 +31,11 @@ type trial struct {
 }
 
 // newPlan returns a plan in which the settings are untried, unless they have passed before.
-func newPlan(c *catalog.Client, table *route.Table, files *userFiles, private map[string]backend.Pool, before map[string]*trial) *plan {
+func newPlan(table *route.Table, files *userFiles, private map[string]backend.Pool, before map[string]*trial) *plan {
 	p := &plan{
 		table: table, files: files, sites: files.settings.Split(table.Sites()),
 		clusters: map[string][]string{}, settings: map[string]*trial{},
 	}
-	p.apps = poolsByApp(c, p.sites)
 	for _, app := range slices.Sorted(maps.Keys(private)) {
 		p.private = append(p.private, private[app])
 		p.addCluster(private[app])
@@ -46,7 +43,7 @@ func newPlan(c *catalog.Client, table *route.Table, files *userFiles, private ma
 	for _, site := range p.sites {
 		for _, r := range site.Routes {
 			if !r.Vacant() {
-				p.addCluster(p.poolOf(r))
+				p.addCluster(backend.PoolOf(r))
 			}
 			if f := files.settings.For(site.Host, r.Path); f != nil && f.Err == nil && p.settings[f.Text] == nil {
 				p.addSettings(f.Path, f.Text, before[f.Text])
@@ -59,6 +56,16 @@ func newPlan(c *catalog.Client, table *route.Table, files *userFiles, private ma
 func (p *plan) addCluster(pool backend.Pool) {
 	if name := envoyroute.ClusterOf(pool); !slices.Contains(p.clusters[pool.App], name) {
 		p.clusters[pool.App] = append(p.clusters[pool.App], name)
+	}
+}
+
+// addClustersWithoutHosts adds the clusters to which the routes of release 0.6 lead. A client that still has those
+// routes would answer 503 if its first list of clusters lacked them.
+func (p *plan) addClustersWithoutHosts() {
+	for _, r := range p.table.All() {
+		pool := backend.PoolOf(r)
+		pool.Host = ""
+		p.addCluster(pool)
 	}
 }
 
@@ -83,7 +90,7 @@ func (p *plan) publicSites(https string) (sites []envoyroute.Site) {
 			site.HTTPS = https
 		}
 		for _, r := range s.Routes {
-			out := envoyroute.Route{Path: r.Path, Pool: p.poolOf(r), Closed: r.Vacant()}
+			out := envoyroute.Route{Path: r.Path, Pool: backend.PoolOf(r), Closed: r.Vacant()}
 			f := p.files.settings.For(s.Host, r.Path)
 			site.MixedSettings = site.MixedSettings || f != p.files.settings.For(s.Host, s.Routes[0].Path)
 			switch {

@@ -17,7 +17,16 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
-// pool returns the machines of a cluster, and the protocol that Envoy speaks to them.
+// targets returns the machines of a cluster. hosts is the index of the view's candidates.
+func (c *client) targets(name string, view catalog.View, hosts *endpoint.HostIndex) []endpoint.Target {
+	if pool, ok := envoyroute.PoolOf(name); ok {
+		return hosts.Select(pool.Selector(), c.server.cfg.Catalog.Locality())
+	}
+	targets, _ := c.pool(name, view)
+	return targets
+}
+
+// pool returns the machines of a cluster that is no route's, and the protocol that Envoy speaks to them.
 //
 // Envoy speaks one protocol to all machines of a cluster. The majority in the regions of the best
 // rank decides. With a home, only the first of these regions counts, and the pool has no machine of
@@ -25,9 +34,6 @@ import (
 func (c *client) pool(name string, view catalog.View) (targets []endpoint.Target, protocol string) {
 	selector := c.selector(name)
 	locality := c.server.cfg.Catalog.Locality()
-	if pool, ok := envoyroute.PoolOf(name); ok {
-		return c.routes.targets(pool, view.Candidates, locality), pool.Protocol
-	}
 	targets = endpoint.Select(view.Candidates, selector, locality)
 	if c.grpc || len(targets) == 0 {
 		return targets, endpoint.HTTP1

@@ -64,6 +64,7 @@ func (c *client) resources(sub *subscription, app string) map[string]proto.Messa
 	if sub.wildcard && sub.url == clusterType {
 		names = append(names, pools...)
 	}
+	hosts := endpoint.NewHostIndex(view.Candidates)
 	out := map[string]proto.Message{}
 	for _, name := range names {
 		switch {
@@ -72,7 +73,7 @@ func (c *client) resources(sub *subscription, app string) map[string]proto.Messa
 		case sub.url == clusterType:
 			out[name] = c.cluster(name, view)
 		case known || slices.Contains(pools, name): // the routes wait for these
-			out[name] = c.endpoints(name, view)
+			out[name] = c.endpoints(name, c.targets(name, view, hosts))
 		}
 	}
 	return out

@@ -2,7 +2,6 @@ package xds
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -39,7 +37,7 @@ type rollout struct {
 	cursor         catalog.Cursor // next has the changes up to here
 	replied        catalog.Cursor // the client has replied to the changes up to here
 
-	index *endpoint.HostIndex // of the last app whose clusters were filled; nil for none
+	hasOldRoutes bool // the client still uses the routes of an earlier stream
 
 	waitsFor error // why there is no first plan
 	refusal  error // why the client has not accepted the last routes
@@ -106,7 +104,11 @@ func (r *rollout) begin(cursor catalog.Cursor) {
 	if r.refusal != nil {
 		passed = nil // a file to which settings refer may have gone
 	}
-	r.replace(&r.next, newPlan(r.server.cfg.Catalog, table, files, r.private, passed))
+	next := newPlan(table, files, r.private, passed)
+	if r.hasOldRoutes {
+		next.addClustersWithoutHosts()
+	}
+	r.replace(&r.next, next)
 	r.stale = false
 	r.sending = true
 	r.cursor = cursor
@@ -123,6 +125,7 @@ func (r *rollout) isReady() bool {
 	hadVersion := r.rds.hadVersion || clusters != nil && clusters.hadVersion
 	r.waitsFor = backend.Ready(cfg.Catalog, hadVersion && !cfg.Partial, catalog.AllApps)
 	if r.waitsFor == nil {
+		r.hasOldRoutes = hadVersion
 		r.private = map[string]backend.Pool{}
 		r.updatePrivate(nil, true)
 	}
@@ -135,7 +138,7 @@ func (r *rollout) replace(field **plan, after *plan) {
 	*field = after
 	for _, p := range []*plan{before, after} {
 		for app := range p.clusters {
-			if slices.Equal(before.clusters[app], after.clusters[app]) && maps.Equal(before.apps[app].shared, after.apps[app].shared) {
+			if slices.Equal(before.clusters[app], after.clusters[app]) {
 				continue
 			}
 			for _, sub := range r.subscriptions {
@@ -207,9 +210,13 @@ func (r *rollout) handle(req *discoveryv3.DiscoveryRequest) bool {
 		r.next.untried[0].err = refusal
 		r.next.untried[0].passed = refusal == nil
 		r.next.untried = r.next.untried[1:]
-	} else {
-		r.end(refusal)
+		return true
 	}
+	if r.hasOldRoutes && refusal == nil {
+		r.hasOldRoutes = false
+		r.stale = true
+	}
+	r.end(refusal)
 	return true
 }
 

@@ -23,8 +23,8 @@ const (
 	routes  = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"
 	bridges = "firebreak.private; firebreak.public; "
 	trial   = "*=firebreak.trial"
-	open    = "a.test=web/http/http b.test=web/http/http *=404"
-	closed  = "a.test=503 b.test=web/http/http *=404"
+	open    = "a.test=" + ofA + " b.test=" + ofB + " *=404"
+	closed  = "a.test=503 b.test=" + ofB + " *=404"
 )
 
 func describeRoutes(m *routev3.RouteConfiguration) string {
@@ -64,26 +64,41 @@ func TestAClusterComesBeforeItsRoutesAndGoesAfterThem(t *testing.T) {
 	f, _ := startRoutes(t, r, "")
 	c := f.connect("envoy")
 	c.ask(clusters)
-	c.take(clusters, bridges+"web/http/http")
-	c.ask(endpoints, "web/http/http")
-	c.take(endpoints, "web/http/http: 0/iad 10.0.0.1:80")
+	c.take(clusters, bridges+ofA+"; "+ofB)
+	c.ask(endpoints, ofA, ofB)
+	c.take(endpoints, ofA+": 0/iad 10.0.0.1:80; "+ofB+": 0/iad 10.0.0.1:80")
 	c.ask(routes, envoyroute.PublicInner)
 	c.take(routes, open)
 
+	const newA, newB = "web+a.test/http/h2c", "web+b.test/http/h2c"
 	r.Set("web", routed("h2c"))
-	c.await(clusters, "web/http/h2c(h2)")
-	c.ask(endpoints, "web/http/http", "web/http/h2c")
-	c.await(endpoints, "web/http/h2c: 0/iad 10.0.0.1:80")
-	c.expect(routes, "a.test=web/http/h2c b.test=web/http/h2c *=404")
+	c.await(clusters, newA+"(h2)")
+	c.ask(endpoints, ofA, ofB, newA, newB)
+	c.await(endpoints, newA+": 0/iad 10.0.0.1:80")
+	c.expect(routes, "a.test="+newA+" b.test="+newB+" *=404")
 	c.nothingWaits()
 	if !f.waits() {
 		t.Error("Alive does not wait for the reply to routes")
 	}
 	c.ask(routes, envoyroute.PublicInner)
-	c.take(clusters, bridges+"web/http/h2c(h2)")
+	c.take(clusters, bridges+newA+"(h2); "+newB+"(h2)")
 	if got := f.alive(); got != "<nil>" {
 		t.Error(got)
 	}
+}
+
+func TestAReconnectedProxyKeepsTheClustersOfItsRoutesUntilItHasNewOnes(t *testing.T) {
+	f, _ := startRoutes(t, routertest.Start(t), "")
+	c := f.connect("envoy")
+	c.send(&discoveryv3.DiscoveryRequest{TypeUrl: clusters, VersionInfo: "7"})
+	c.take(clusters, bridges+ofA+"; "+ofB+"; "+ofAll)
+	c.ask(endpoints, ofA, ofB, ofAll)
+	c.await(endpoints, ofAll+": 0/iad 10.0.0.1:80")
+	c.ask(routes, envoyroute.PublicInner)
+	c.expect(routes, open)
+	c.nothingWaits()
+	c.ask(routes, envoyroute.PublicInner)
+	c.take(clusters, bridges+ofA+"; "+ofB)
 }
 
 func TestSettingsThatBreakLaterCloseOnlyTheirRoute(t *testing.T) {

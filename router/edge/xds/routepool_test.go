@@ -43,7 +43,7 @@ func startEnvoy(t *testing.T, r *routertest.Router) *envoy {
 	f.catalog, _ = r.Catalog(catalog.Config{Home: "iad", AllApps: true, Routes: true})
 	c := serve(f, xds.Config{Proxy: backend.Proxy{Kind: "envoy"}}).connect("envoy")
 	c.ask(clusters)
-	c.ask(endpoints, ofAll, ofA, ofB, ofStaging, ofAll+",foreign", ofA+",foreign", ofStaging+",foreign")
+	c.ask(endpoints, ofA, ofB, ofStaging, ofA+",foreign", ofStaging+",foreign")
 	c.ask(routes, envoyroute.PublicInner)
 	return &envoy{client: c, machines: map[string]string{}, check: func() {}}
 }
@@ -83,18 +83,15 @@ func TestNoClusterOfProductionEverHasAStagingMachine(t *testing.T) {
 			r.Set("web", starting(production()), starting(staging()))
 			e := startEnvoy(t, r)
 			e.check = func() {
-				if e.leadsTo("a.test", "10.0.0.2") || e.leadsTo("staging.test", "10.0.0.1") {
+				if e.leadsTo("a.test", "10.0.0.2") || e.leadsTo("staging.test", "10.0.0.1") || e.leadsTo("a.test", "10.0.0.3") {
 					t.Fatalf("the routes are %s, and the clusters have %q", e.routes, e.machines)
 				}
 			}
-			e.awaitRoutes("a.test="+ofAll+suffix, "staging.test="+ofAll+suffix)
-			r.Set("web", starting(production()), staging())
-			e.awaitRoutes("a.test="+ofA+suffix, "staging.test="+ofAll+suffix)
-			r.Set("web", production(), staging())
 			e.awaitRoutes("a.test="+ofA+suffix, "staging.test="+ofStaging+suffix)
-			r.Set("web", staging())
-			e.awaitRoutes("a.test=503", "staging.test="+ofAll+suffix)
-			r.Set("web", production(), staging())
+			r.Set("web", production(), staging(), naming(region, "10.0.0.3"))
+			r.Set("web", staging(), naming(region, "10.0.0.3"))
+			e.awaitRoutes("a.test=503", "staging.test="+ofStaging+suffix)
+			r.Set("web", production(), staging(), naming(region, "10.0.0.3"))
 			e.awaitRoutes("a.test="+ofA+suffix, "staging.test="+ofStaging+suffix)
 		})
 	}
@@ -105,14 +102,14 @@ func TestAHostKeepsItsMachineWhileOtherLabelsChange(t *testing.T) {
 	staging := naming("iad", "10.0.0.2", "staging.test")
 	r.Set("web", naming("iad", "10.0.0.1", "a.test", "b.test"))
 	e := startEnvoy(t, r)
-	e.awaitRoutes("a.test="+ofAll, "b.test="+ofAll)
+	e.awaitRoutes("a.test="+ofA, "b.test="+ofB)
 	e.check = func() {
 		if !e.leadsTo("b.test", "10.0.0.1") || e.leadsTo("b.test", "10.0.0.2") {
 			t.Fatalf("the routes are %s, and the clusters have %q", e.routes, e.machines)
 		}
 	}
 	r.Set("web", naming("iad", "10.0.0.1", "a.test", "b.test"), staging)
-	e.awaitRoutes("a.test="+ofA, "b.test="+ofA, "staging.test="+ofStaging)
+	e.awaitRoutes("a.test="+ofA, "b.test="+ofB, "staging.test="+ofStaging)
 	r.Set("web", naming("iad", "10.0.0.1", "b.test"), staging)
 	e.awaitRoutes("a.test=503", "b.test="+ofB, "staging.test="+ofStaging)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -66,8 +67,6 @@ type Query struct {
 	Protocol  string
 	SkipsHome bool
 	Host      string
-
-	hostNames map[string]*endpoint.HostNames // by keyOf; set by sortOut
 }
 
 // Of returns the pool that the proxy makes of an app's machines.
@@ -106,9 +105,8 @@ func Of(q Query, machines []endpoint.Machine) Pool {
 
 // sortOut returns the machines that count, and those of them that the proxy may use. cutOff is that of
 // withFindings.
-func (q *Query) sortOut(machines []endpoint.Machine) (started, usable []endpoint.Machine, cutOff bool) {
+func (q Query) sortOut(machines []endpoint.Machine) (started, usable []endpoint.Machine, cutOff bool) {
 	machines, cutOff = q.withFindings(machines)
-	q.hostNames = q.nameHosts(machines)
 	started = slices.DeleteFunc(machines, func(m endpoint.Machine) bool { return !q.counts(m) })
 	usable = slices.DeleteFunc(slices.Clone(started), func(m endpoint.Machine) bool { return q.whyBarred(m) != "" })
 	return started, usable, cutOff
@@ -145,9 +143,14 @@ func (q Query) whyBarred(m endpoint.Machine) string {
 	case q.refusal(m).Cause != "":
 		return refusalReasons[q.refusal(m).Cause]
 	case q.isOfOtherHosts(m):
-		return "the labels name only other hosts"
+		return "no label names the host " + q.Host
 	}
 	return ""
+}
+
+// isOfOtherHosts reports whether a machine's labels keep it out of the route's pool.
+func (q Query) isOfOtherHosts(m endpoint.Machine) bool {
+	return q.Host != "" && !endpoint.NamesHost(route.HostNamesOf(trait.Routes(m.GetMetadata())), q.Host)
 }
 
 // regions sums up machines, of which the first ones are listed in the pool.

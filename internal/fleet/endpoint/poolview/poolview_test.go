@@ -84,7 +84,7 @@ func TestMachinesOfOtherHostsDoNotCountForARoute(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %d/%d: %s", r.Region, r.Healthy, r.Started, r.Because))
 	}
 	for _, m := range pool.Machines {
-		got = append(got, m.ID+" "+poolview.Percent(m.Share)+fmt.Sprint(" ", strings.Contains(m.Because, "only other hosts")))
+		got = append(got, m.ID+" "+poolview.Percent(m.Share)+fmt.Sprint(" ", strings.Contains(m.Because, "no label names the host shop.test")))
 	}
 	want := []string{
 		"home 0/1: it has no healthy machine", "abroad 1/1: it takes traffic that the home cannot serve",

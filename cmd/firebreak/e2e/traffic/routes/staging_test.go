@@ -56,7 +56,7 @@ func (f *front) testStaging(t *testing.T) {
 	f.awaitAnswers(t, allowed, answers{www: "first", staging: "staging"})
 	if f.kind == realproxy.Nginx { // one edge is enough
 		harness.AwaitCommands(t, "explain leaves staging out", func() error {
-			return oneOf("reason", f.explainMachine(t, www, "staging-"+first.App), "none: the labels name only other hosts")
+			return oneOf("reason", f.explainMachine(t, www, "staging-"+first.App), "none: no label names the host "+www)
 		})
 	}
 
