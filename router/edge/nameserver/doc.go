@@ -43,7 +43,7 @@
 //
 // An answer costs what it holds. An app of more than 32 machines has a snapshot, which keeps the machines
 // of each name that was asked for, and their samplers. The first query that needs such a part builds
-// it, outside the goroutine that reads datagrams. Invented names add no parts.
+// it, outside the goroutine that reads datagrams.
 //
 // A change replaces the snapshot, but not before that is 10 µs old for each machine, or a second. So the
 // answers about an app of 20,000 machines lag by up to 200 ms while it changes often. Server.Refresh ends that lag.

@@ -138,11 +138,11 @@ func TestOnlyTheFirstAnswerReadsAllMachines(t *testing.T) {
 	}
 }
 
-func TestInventedNamesBuildNothing(t *testing.T) {
+func TestInventedMachinesAndPoolsBuildNothing(t *testing.T) {
 	f := startLarge(t)
 	f.set("iad", machinesIn("iad", 0, 500))
 	for i := range 100 {
-		for _, format := range []string{"x%d.web", "x%d._tag.web", "_x%d._tcp.web", "x%d.iad.web", "x%d._tag.iad.web", "one.web.x%d._app"} {
+		for _, format := range []string{"x%d.iad.web", "one.web.x%d._app"} {
 			if _, built := f.reply(f.query(fmt.Sprintf(format, i), dns.TypeSRV, 0), 1); built && i > 0 {
 				t.Fatalf("%s has built a part", format)
 			}

@@ -2,7 +2,6 @@ package nameserver
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/zeebo/xxh3"
 
@@ -20,7 +19,10 @@ type selection struct {
 
 // selectName returns the machines of a name of an app.
 func (z *zone) selectName(x *exchange, room *scratch, view appView, n name) selection {
-	return selectFrom(x, room, narrow(x, view, n), partKey{name: n}, func(out []endpoint.Target, candidates []catalog.Endpoint) []endpoint.Target {
+	if n.machine != "" { // such names neither read all machines, nor take room in the snapshot
+		view = appView{View: catalog.View{Candidates: machineOf(x, view, n)}}
+	}
+	return selectFrom(x, room, view, partKey{name: n}, func(out []endpoint.Target, candidates []catalog.Endpoint) []endpoint.Target {
 		return targetsOf(out, candidates, n, z.catalog.Locality())
 	})
 }
@@ -67,32 +69,6 @@ func targetsOf(room []endpoint.Target, candidates []catalog.Endpoint, n name, lo
 	return out
 }
 
-// narrow returns a view of only the candidates that a name may have, if those are few. So invented names,
-// and those of single machines, neither read all machines nor take room in the snapshot.
-func narrow(x *exchange, view appView, n name) appView {
-	switch {
-	case n.machine != "":
-		return only(machineOf(x, view, n))
-	case view.snapshot == nil || n.region == "" && n.tag == "" && n.service == "":
-		return view
-	}
-	t := derive(x, view, partKey{kind: termsPart}, func() (terms, int) { return termsOf(view.Candidates), len(view.Candidates) })
-	for _, asked := range n.terms() {
-		if positions := t[asked]; asked.text != "" && len(positions) <= fewMachines {
-			few := make([]catalog.Endpoint, len(positions))
-			for i, position := range positions {
-				few[i] = view.Candidates[position]
-			}
-			return only(few)
-		}
-	}
-	return view
-}
-
-func only(candidates []catalog.Endpoint) appView {
-	return appView{View: catalog.View{Candidates: candidates}}
-}
-
 // machineOf returns the candidate that a name with a machine stands for, or none.
 func machineOf(x *exchange, view appView, n name) []catalog.Endpoint {
 	isNamed := func(e catalog.Endpoint) bool { return e.Region == n.region && backend.Label(&e) == n.machine }
@@ -118,47 +94,4 @@ func labelsOf(candidates []catalog.Endpoint) map[uint64]int32 {
 		positions[xxh3.Hash(label)] = int32(i)
 	}
 	return positions
-}
-
-// term is a region, tag or service, in lower case.
-type term struct {
-	kind termKind
-	text string
-}
-
-type termKind uint8
-
-const (
-	regionTerm termKind = iota
-	tagTerm
-	serviceTerm
-)
-
-// terms returns what a machine must have to belong to the name. A term without a text is no condition.
-func (n name) terms() [3]term {
-	return [...]term{{regionTerm, n.region}, {tagTerm, n.tag}, {serviceTerm, strings.TrimPrefix(n.service, "_")}}
-}
-
-// terms has the positions of the candidates that have each term. A list ends after one more than fewMachines.
-type terms map[term][]int32
-
-func termsOf(candidates []catalog.Endpoint) terms {
-	t := terms{}
-	for i := range candidates {
-		e := &candidates[i]
-		t.add(term{regionTerm, e.Region}, i)
-		for _, tag := range e.Tags {
-			t.add(term{tagTerm, strings.ToLower(tag)}, i)
-		}
-		for _, s := range e.Services {
-			t.add(term{serviceTerm, endpoint.Format(endpoint.Service{Name: s.Name})}, i)
-		}
-	}
-	return t
-}
-
-func (t terms) add(key term, position int) {
-	if list := t[key]; len(list) <= fewMachines && !slices.Contains(list, int32(position)) {
-		t[key] = append(list, int32(position))
-	}
 }

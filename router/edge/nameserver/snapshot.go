@@ -137,8 +137,7 @@ type partKey struct {
 type partKind uint8
 
 const (
-	termsPart partKind = iota
-	labelsPart
+	labelsPart partKind = iota
 	needsPart
 	targetsPart
 	ipv4Part
