@@ -1,6 +1,7 @@
 package nameserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -19,35 +20,39 @@ import (
 )
 
 const (
-	calledFile    = "called-apps" // has one name a line
+	// calledFile has a line NAME for each called app, and a line NAME=NEED for each app that the home has run.
+	calledFile    = "called-apps"
 	maxCalled     = 10_000
-	maxCalledFile = 1 << 20 // bytes
+	maxHomeApps   = 50_000
+	maxCalledFile = 8 << 20 // bytes
 	keepCalledFor = 24 * time.Hour
 	sweepEvery    = 10 * time.Second
 )
 
 // calledApps keeps the apps in the catalog that containers have looked up. The edge does not see
 // their requests, and a client may keep an address for ever. So an app stays until it has had neither
-// a query nor a machine for a day. Safe for concurrent use.
+// a query nor a machine for a day.
+//
+// It also remembers what the home's last machines of an app needed: for ever if they were dialed, and
+// otherwise while the app is called. Safe for concurrent use.
 type calledApps struct {
 	catalog *catalog.Client
 	file    statefile.File // its Path is empty for none
-	saved   string         // content of the file; owned by run
+	save    chan struct{}  // of size 1: homes has changed
 
-	mu   sync.Mutex // guards apps and their fields
-	apps map[string]*calledApp
+	mu    sync.Mutex // guards the maps, and the fields of apps
+	apps  map[string]*calledApp
+	homes map[string]proxyNeed
 }
 
 type calledApp struct {
 	release   func()
 	usedAt    time.Time // when it last had a query or a machine
 	delivered bool      // queries need not wait for the proxy
-
-	proxiedUntil time.Time // before it, foreign machines do not make the app direct
 }
 
 func openCalledApps(c *catalog.Client, dir string, log *slog.Logger) *calledApps {
-	called := &calledApps{catalog: c, apps: map[string]*calledApp{}}
+	called := &calledApps{catalog: c, save: make(chan struct{}, 1), apps: map[string]*calledApp{}, homes: map[string]proxyNeed{}}
 	if dir == "" {
 		return called
 	}
@@ -58,12 +63,14 @@ func openCalledApps(c *catalog.Client, dir string, log *slog.Logger) *calledApps
 	}}
 	data, err := statefile.Read(called.file.Path, maxCalledFile)
 	called.file.Report(err)
-	called.saved = string(data)
-	for app := range strings.FieldsSeq(called.saved) {
-		called.add(app, time.Now())
-		view, _ := c.Lookup(app)
-		called.noteHome(app, needOf(endpoint.HomeOf(view.Candidates)), time.Now())
+	for line := range strings.FieldsSeq(string(data)) {
+		if app, need, isHome := strings.Cut(line, "="); isHome {
+			called.homes[app] = proxyNeed(need)
+		} else {
+			called.add(app, time.Now())
+		}
 	}
+	called.noteHomes(c.Apps()) // those of the last-good file, before any news replaces them
 	return called
 }
 
@@ -101,45 +108,88 @@ func (c *calledApps) setDelivered(name string) {
 	}
 }
 
-func (c *calledApps) run(ctx context.Context) error {
-	ticker := time.NewTicker(sweepEvery)
-	defer ticker.Stop()
-	for ctx.Err() == nil {
+// noteHome records what the home's machines of an app need, if there are any. It returns what the last ones needed.
+func (c *calledApps) noteHome(name string, need proxyNeed) proxyNeed {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last := c.homes[name]
+	matters := need == dialed || last == dialed || c.apps[name] != nil
+	switch {
+	case last == noMachines && len(c.homes) >= maxHomeApps:
+		return cmp.Or(need, proxied) // the home may have run it
+	case need != noMachines && need != last && matters:
+		c.homes[name] = need
 		select {
-		case <-ctx.Done():
-		case <-ticker.C:
+		case c.save <- struct{}{}:
+		default:
 		}
-		text := strings.Join(c.sweep(time.Now()), "\n")
-		if c.file.Path != "" && text != c.saved && c.file.Write([]byte(text)) {
-			c.saved = text
+	}
+	return cmp.Or(need, last)
+}
+
+func (c *calledApps) noteHomes(apps []string) {
+	for _, app := range apps {
+		view, _ := c.catalog.Lookup(app)
+		c.noteHome(app, needOf(endpoint.HomeOf(view.Candidates)))
+	}
+}
+
+// followHome notes each change, because a database may run and stop before anybody looks it up.
+func (c *calledApps) followHome(ctx context.Context) error {
+	var cursor catalog.Cursor
+	for ctx.Err() == nil {
+		changed := c.catalog.Changed()
+		apps, all, next := c.catalog.ChangedApps(cursor)
+		if all {
+			apps = c.catalog.Apps()
+		}
+		c.noteHomes(apps)
+		cursor = next
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
 	return nil
 }
 
-// sweep drops the unused apps, and returns the others, sorted. If the set is full, it drops all
+func (c *calledApps) run(ctx context.Context) error {
+	saver := statefile.Saver{File: c.file, Every: sweepEvery, Wake: c.save, Content: func(bool) []byte {
+		lines := c.sweep(time.Now())
+		if c.file.Path == "" {
+			return nil
+		}
+		return []byte(strings.Join(lines, "\n") + "\n")
+	}}
+	return saver.Run(ctx)
+}
+
+// sweep drops the unused apps, and returns the lines of the file. If the set is full, it drops all
 // without machines, so that invented names do not keep real ones out.
 func (c *calledApps) sweep(now time.Time) []string {
 	var dropped []*calledApp
-	running := map[string]catalog.View{}
 	c.mu.Lock()
 	full := len(c.apps) >= maxCalled
 	for name, app := range c.apps {
 		if view, _ := c.catalog.Lookup(name); backend.HasMachines(view) { // it takes no lock
 			app.usedAt = now
-			running[name] = view
 		} else if full || now.Sub(app.usedAt) >= keepCalledFor {
 			dropped = append(dropped, app)
 			delete(c.apps, name)
 		}
 	}
-	names := slices.Sorted(maps.Keys(c.apps))
-	c.mu.Unlock()
-	for name, view := range running { // without the lock, which queries need, because an app may be large
-		c.noteHome(name, needOf(endpoint.HomeOf(view.Candidates)), now)
+	lines := slices.Collect(maps.Keys(c.apps))
+	for name, need := range c.homes {
+		if need == dialed || c.apps[name] != nil {
+			lines = append(lines, name+"="+string(need))
+		} else {
+			delete(c.homes, name)
+		}
 	}
+	c.mu.Unlock()
 	for _, app := range dropped {
 		app.release()
 	}
-	return names
+	slices.Sort(lines)
+	return lines
 }

@@ -1,20 +1,20 @@
 package nameserver
 
 import (
+	"cmp"
 	"slices"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 // proxyNeed says whether some machines need the proxy.
-type proxyNeed uint8
+type proxyNeed string
 
 const (
-	noMachines proxyNeed = iota
-	proxied              // at least one needs it
-	dialed
+	noMachines proxyNeed = ""
+	proxied    proxyNeed = "proxy" // at least one needs it
+	dialed     proxyNeed = "direct"
 )
 
 func needOf(machines []catalog.Endpoint) proxyNeed {
@@ -30,46 +30,40 @@ func needOf(machines []catalog.Endpoint) proxyNeed {
 // needs are what the machines of one view need.
 type needs struct {
 	home, all proxyNeed
-	dialable  []catalog.Endpoint // those that need no proxy; nil if the home's do
+	dialable  []catalog.Endpoint // those that need no proxy
 }
 
 func needsOf(candidates []catalog.Endpoint) needs {
 	n := needs{home: needOf(endpoint.HomeOf(candidates)), all: needOf(candidates)}
-	if n.all == dialed {
-		n.dialable = candidates
-	} else if n.home == dialed {
-		n.dialable = slices.DeleteFunc(slices.Clone(candidates), needsProxy)
+	for _, e := range candidates {
+		if !needsProxy(e) {
+			n.dialable = append(n.dialable, e)
+		}
 	}
 	return n
 }
 
-// directView reports whether containers get an app's machines in place of the proxy, and returns the view with
-// only those that they can dial. If the home has machines, only they decide.
-func (r *resolver) directView(x *exchange, app string, view appView, now time.Time) (_ appView, direct bool) {
-	n := derive(x, view, partKey{kind: needsPart}, func() (needs, int) { return needsOf(view.Candidates), len(view.Candidates) })
-	wasProxied := r.called.noteHome(app, n.home, now)
-	if n.home == dialed || n.home == noMachines && n.all == dialed && !wasProxied {
-		view.Candidates = n.dialable
-		view.dialable = true
-		return view, true
+// directView reports whether containers get machines for a name in place of the proxy, and returns the view with
+// only those machines.
+//
+// Once the home has run an app, its last machines decide that, and a name without a region has no foreign
+// machine. Another region's database has other data, and a client may keep an address for ever.
+func (r *resolver) directView(x *exchange, n name, view appView) (_ appView, direct bool) {
+	need := derive(x, view, partKey{kind: needsPart}, func() (needs, int) { return needsOf(view.Candidates), len(view.Candidates) })
+	home := r.called.noteHome(n.app, need.home)
+	switch {
+	case n.region != "":
+		view.Candidates = need.dialable
+		view.subset = dialableMachines
+		return view, len(need.dialable) > 0
+	case home == dialed, home == noMachines && !r.knowsHome(view):
+		view.Candidates = endpoint.HomeOf(view.Candidates)
+		view.subset = homeMachines
 	}
-	return view, false
+	return view, cmp.Or(home, need.all) == dialed
 }
 
-// noteHome records what the home's machines need, if there are any. It reports whether its last machines needed
-// the proxy. So a foreign machine cannot take the name of an HTTP app that restarts, from clients that may keep an
-// address for ever.
-func (c *calledApps) noteHome(name string, home proxyNeed, now time.Time) (wasProxied bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	app := c.apps[name]
-	switch {
-	case app == nil:
-		return false
-	case home == proxied:
-		app.proxiedUntil = now.Add(keepCalledFor)
-	case home == dialed:
-		app.proxiedUntil = time.Time{}
-	}
-	return now.Before(app.proxiedUntil)
+// knowsHome reports whether a view would show a machine in the home.
+func (r *resolver) knowsHome(view appView) bool {
+	return view.WasCovered || r.zone.catalog.Settled() || r.zone.catalog.Home() == ""
 }

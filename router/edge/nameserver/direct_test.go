@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -45,63 +47,136 @@ func TestOnlyADeclaredProtocolOnAFixedPortBypassesTheProxy(t *testing.T) {
 	}
 }
 
+var (
+	redis       = routertest.Serving(&regionv1.Service{Name: "http", Protocol: "redis", Port: 6379})
+	redisAtHome = healthy("iad", "a", "10.0.0.1", redis)
+	redisAbroad = healthy("ams", "b", "10.1.0.1", redis)
+)
+
+const (
+	toProxy  = "NOERROR 127.0.0.1 for 60s"
+	toHome   = "NOERROR 10.0.0.1 for 1s"
+	toAbroad = "NOERROR 10.1.0.1 for 1s"
+)
+
+// startAtHome starts the resolver of an edge in iad, with a new catalog.
+func (f *fixture) startAtHome(dir string) (stop func()) {
+	var stopCatalog func()
+	f.catalog, stopCatalog = f.Catalog(catalog.Config{Home: "iad", AllApps: true})
+	stopServer := f.serve(&Resolver{Delivered: func(context.Context) {}, Dir: dir, ResolvConf: os.DevNull})
+	return func() {
+		stopServer()
+		stopCatalog()
+	}
+}
+
+// run replaces the machines of an app, and waits until the catalog shows that.
+func (f *fixture) run(app string, machines ...routertest.Machine) {
+	f.t.Helper()
+	f.Set(app, machines...)
+	routertest.Eventually(f.t, fmt.Sprint(len(machines), true), func() string {
+		view, _ := f.catalog.Get(f.t.Context(), app)
+		return fmt.Sprint(len(view.Candidates), view.Covered)
+	})
+}
+
+// leads asks once for the addresses of a name.
+func (f *fixture) leads(name, want string) {
+	f.t.Helper()
+	reply, _ := f.send("udp", packed(f.t, question(name+".firebreak.internal.", dns.TypeA)))
+	got := dns.RcodeToString[reply.Rcode]
+	for _, rr := range reply.Answer {
+		got += fmt.Sprintf(" %v for %ds", rr.(*dns.A).A, rr.Header().Ttl)
+	}
+	if got != want {
+		f.t.Errorf("%s: got %s, want %s", name, got, want)
+	}
+}
+
 func TestADatabasesNameLeadsToItsMachinesAndTheHomeDecides(t *testing.T) {
 	f := &fixture{Router: routertest.Start(t), t: t}
-	f.catalog, _ = f.Catalog(catalog.Config{Home: "iad"})
-	f.serve(&Resolver{Delivered: func(context.Context) {}, ResolvConf: os.DevNull})
-	redis := routertest.Serving(&regionv1.Service{Name: "http", Protocol: "redis", Port: 6379})
-	picked := routertest.Serving(&regionv1.Service{Name: "http", Protocol: "redis", Port: 32768})
-	home := healthy("iad", "a", "10.0.0.1", redis)
+	f.startAtHome("")
 	failing := healthy("iad", "a", "10.0.0.1", redis, routertest.Failing)
 	web := healthy("iad", "web", "10.0.0.2")
-	abroad := healthy("ams", "b", "10.1.0.1", redis)
-	odd := healthy("ams", "odd", "10.1.0.2", picked)
-
-	// set changes an app, and waits until the catalog shows that.
-	set := func(app string, machines ...routertest.Machine) {
-		f.Set(app, machines...)
-		routertest.Eventually(t, len(machines), func() int {
-			view, _ := f.catalog.Get(t.Context(), app)
-			return len(view.Candidates)
-		})
-	}
-	check := func(name, want string) {
-		t.Helper()
-		routertest.Eventually(t, name+": "+want, func() string { // a denial is SERVFAIL until all regions are covered
-			reply, _ := f.send("udp", packed(t, question(name+".firebreak.internal.", dns.TypeA)))
-			got := name + ": " + dns.RcodeToString[reply.Rcode]
-			for _, rr := range reply.Answer {
-				got += fmt.Sprintf(" %v for %ds", rr.(*dns.A).A, rr.Header().Ttl)
-			}
-			return got
-		})
-	}
-	const proxy = "NOERROR 127.0.0.1 for 60s"
+	odd := healthy("ams", "odd", "10.1.0.2", routertest.Serving(&regionv1.Service{Name: "http", Protocol: "redis", Port: 32768}))
 	for app, c := range map[string]struct {
 		machines []routertest.Machine
 		want     string
 	}{
-		"stays-home":    {[]routertest.Machine{home, abroad, odd}, "NOERROR 10.0.0.1 for 1s"},
-		"only-abroad":   {[]routertest.Machine{abroad}, "NOERROR 10.1.0.1 for 1s"},
-		"fails-over":    {[]routertest.Machine{failing, abroad, odd}, "NOERROR 10.1.0.1 for 1s"},
-		"odd-at-home":   {[]routertest.Machine{web, home}, proxy},
-		"odd-abroad":    {[]routertest.Machine{web, abroad}, proxy},
-		"mixed-abroad":  {[]routertest.Machine{abroad, odd}, proxy},
+		"stays-home":    {[]routertest.Machine{redisAtHome, redisAbroad, odd}, toHome},
+		"only-abroad":   {[]routertest.Machine{redisAbroad}, toAbroad},
+		"fails-at-home": {[]routertest.Machine{failing, redisAbroad}, toHome},
+		"odd-at-home":   {[]routertest.Machine{web, redisAtHome}, toProxy},
+		"odd-abroad":    {[]routertest.Machine{web, redisAbroad}, toProxy},
+		"mixed-abroad":  {[]routertest.Machine{redisAbroad, odd}, toProxy},
 		"still-to-come": {nil, "NOERROR 127.0.0.1 for 1s"},
 	} {
-		set(app, c.machines...)
-		check(app, c.want)
+		f.run(app, c.machines...)
+		f.leads(app, c.want)
 	}
-	check("ams.stays-home", "NOERROR 10.1.0.1 for 1s")
-	check("iad.only-abroad", "NXDOMAIN")
-	check("ams.odd-abroad", "NXDOMAIN")
+	f.leads("ams.stays-home", toAbroad)
+	f.leads("ams.odd-abroad", toAbroad)
+	f.leads("iad.only-abroad", "NXDOMAIN")
 
-	set("odd-abroad", abroad) // the home's HTTP machine restarts
-	check("odd-abroad", proxy)
-	view, _ := f.catalog.Lookup("odd-abroad")
-	if _, direct := f.server.names.(*resolver).directView(&exchange{}, "odd-abroad", appView{View: view}, time.Now().Add(2*keepCalledFor)); !direct {
-		t.Error("an app that has left the home for two days still leads to the proxy")
+	f.run("odd-abroad", redisAbroad) // the home's HTTP machine restarts
+	f.leads("odd-abroad", toProxy)
+	f.run("odd-abroad", redisAtHome, redisAbroad) // it gets its label
+	f.leads("odd-abroad", toHome)
+}
+
+func TestADatabasesNameMovesOnlyOnPurpose(t *testing.T) {
+	f := &fixture{Router: routertest.Start(t), t: t}
+	dir := t.TempDir()
+	file := filepath.Join(dir, calledFile)
+	stop := f.startAtHome(dir)
+	f.run("redis", redisAtHome, redisAbroad) // nobody looks it up
+	routertest.Eventually(t, "redis=direct\n", func() string {
+		text, _ := os.ReadFile(file)
+		return string(text)
+	})
+	f.run("redis", redisAbroad)
+	f.leads("redis", "NXDOMAIN")
+	f.run("redis")
+	f.server.names.(*resolver).called.sweep(time.Now().Add(400 * keepCalledFor))
+	f.leads("redis", "NXDOMAIN")
+	stop()
+
+	stop = f.startAtHome(dir)
+	f.run("redis", redisAbroad)
+	f.leads("redis", "NXDOMAIN")
+	f.leads("ams.redis", toAbroad)
+	stop()
+
+	if out, err := exec.Command("sed", "-i", "/^redis=/d", file).CombinedOutput(); err != nil { // as in the manual
+		t.Fatal(err, string(out))
 	}
-	set("odd-abroad", home, abroad) // it gets its label
-	check("odd-abroad", "NOERROR 10.0.0.1 for 1s")
+	f.startAtHome(dir)
+	f.run("redis", redisAbroad)
+	f.leads("redis", toAbroad)
+}
+
+func TestANewEdgeGivesNoForeignDatabaseBeforeItHasHeardItsHome(t *testing.T) {
+	f := &fixture{Router: routertest.Start(t), t: t}
+	f.Silence("iad")
+	f.Set("redis", redisAbroad)
+	f.startAtHome("")
+	routertest.Eventually(t, 1, func() int {
+		view, _ := f.catalog.Get(t.Context(), "redis")
+		return len(view.Candidates)
+	})
+	f.leads("redis", "SERVFAIL")
+	f.leads("ams.redis", toAbroad)
+}
+
+func TestALargeDatabaseHasOtherMachinesForEachKindOfName(t *testing.T) {
+	f := &fixture{Router: routertest.Start(t), t: t}
+	f.startAtHome("")
+	machines := []routertest.Machine{redisAbroad}
+	for i := range fewMachines {
+		machines = append(machines, healthy("iad", fmt.Sprint("m", i), "10.0.0.1", routertest.Failing,
+			routertest.Serving(&regionv1.Service{Name: "http", Protocol: "redis", Port: uint32(7000 + i)})))
+	}
+	f.run("redis", machines...)
+	f.leads("ams.redis", toAbroad)
+	f.leads("redis", toHome)
 }

@@ -70,8 +70,7 @@
 // that the catalog lacks waits up to 2 s until the proxy has it.
 //
 // An app whose machines speak no HTTP (see needsProxy) has the names and answers at the top instead.
-// If the home has machines, only they decide that. After they have needed the proxy, foreign machines do
-// not decide for a day, or until the edge restarts.
+// Once the home has run an app, a name without a region has no foreign machine: see resolver.directView.
 //
 // Other domains go to the servers in resolv.conf, at most 512 queries at once and for 3 s each. Clients
 // with public addresses get REFUSED, unless the server's address is link-local.

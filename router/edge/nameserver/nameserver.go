@@ -113,6 +113,7 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return s.zone.snapshots.run(ctx) })
 	if r, ok := s.names.(*resolver); ok {
 		g.Go(func() error { return r.called.run(ctx) })
+		g.Go(func() error { return r.called.followHome(ctx) })
 	}
 	<-ctx.Done()
 	_ = s.Close() // ends both loops

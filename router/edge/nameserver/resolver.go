@@ -22,7 +22,7 @@ const (
 // Resolver makes a Server the resolver of a host's containers. The package comment explains it.
 type Resolver struct {
 	Delivered  func(context.Context) // returns once the proxy has what the catalog shows; required
-	Dir        string                // keeps the names of the apps over a restart; empty for none
+	Dir        string                // keeps the called apps, and what the home has run, over a restart; empty for none
 	ResolvConf string                // names the servers for other domains; empty means /etc/resolv.conf
 
 	upstreamPort uint16 // of those servers; zero means 53
@@ -97,8 +97,7 @@ func (r *resolver) answer(ctx context.Context, x *exchange) {
 
 func (r *resolver) answerApp(x *exchange, n name) {
 	x.reply.Authoritative = true
-	now := time.Now()
-	switch view, direct := r.directView(x, n.app, r.zone.snapshots.view(n.app, now), now); {
+	switch view, direct := r.directView(x, n, r.zone.snapshots.view(n.app, time.Now())); {
 	case x.deferredTo != nil:
 	case direct:
 		r.zone.answerFrom(x, view, n)

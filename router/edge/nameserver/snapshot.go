@@ -31,8 +31,17 @@ const (
 type appView struct {
 	catalog.View
 	snapshot *snapshot // keeps what is derived from the Candidates; nil if they are few
-	dialable bool      // the Candidates are only those that need no proxy
+	subset   subset    // of the snapshot's candidates
 }
+
+// subset says which of an app's candidates a view has.
+type subset uint8
+
+const (
+	allMachines subset = iota
+	homeMachines
+	dialableMachines // those that need no proxy
+)
 
 // snapshots has the snapshots of the large apps that clients ask for. Safe for concurrent use.
 type snapshots struct {
@@ -128,10 +137,10 @@ type part struct {
 
 // partKey identifies a part within its snapshot.
 type partKey struct {
-	kind     partKind
-	dialable bool
-	name     name         // zero unless the part is of one name of an app
-	pool     backend.Pool // zero unless it is of a name for pools
+	kind   partKind
+	subset subset
+	name   name         // zero unless the part is of one name of an app
+	pool   backend.Pool // zero unless it is of a name for pools
 }
 
 type partKind uint8
@@ -152,7 +161,7 @@ func derive[T any](x *exchange, v appView, key partKey, build func() (T, int)) (
 		value, _ = build()
 		return value
 	}
-	key.dialable = v.dialable
+	key.subset = v.subset
 	if p, found := v.snapshot.get(key); found {
 		return p.value.(T)
 	}
