@@ -101,7 +101,7 @@ edge.toml, and restarts the edge as root. Your own sites stay:
              and restarts if its settings change
     envoy    runs as the unit firebreak-envoy, with /etc/envoy/firebreak.yaml
 
---private adds the address 169.254.77.1, and a firewall rule that admits only
+--private adds the address 169.254.77.1, and a routing rule that admits only
 this host and its containers there. If you run join again, flags that you leave
 out keep their values. 'firebreak leave' undoes all this.
 

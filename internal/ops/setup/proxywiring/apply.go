@@ -84,11 +84,11 @@ func (p *Plan) writeEdge() error {
 	return p.layout.Write(config.RoleEdge, p.text)
 }
 
-// createOutput gives the template's output the proxy's group. The edge keeps that, and gives it to its
-// copies of the certificates too.
+// createOutput lets only root and the proxy's group read the template's output, which has the routes' settings.
+// The edge keeps that, and gives the group to its copies of the certificates too.
 func (p *Plan) createOutput() error {
 	path := p.template.To
-	if err := makeDir(filepath.Dir(path)); err != nil || p.kind.empty == "" {
+	if err := makeDir(filepath.Dir(path)); err != nil {
 		return err
 	}
 	if !exists(path) {
@@ -96,7 +96,12 @@ func (p *Plan) createOutput() error {
 			return err
 		}
 	}
-	if p.layout.Owner == nil { // one user runs everything
+	for _, file := range append(hiddenFiles(path), path) {
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+			_ = os.Chmod(file, info.Mode()&^0o007) // the edge may just have removed it
+		}
+	}
+	if p.layout.Owner == nil || p.account == "" { // one user runs everything, or the proxy reads as root
 		return nil
 	}
 	user, err := account.ByName(p.account)

@@ -1,6 +1,7 @@
 package proxywiring
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -38,7 +39,7 @@ func newHost(t *testing.T, proxy string) testHost {
 	for _, name := range []string{proxy, "systemctl", "ss", "ip", "iptables", "runuser"} {
 		h.write("/bin/"+name, fakeProgram)
 	}
-	must(t, os.Symlink("/bin/sh", dir+"/bin/sh"))
+	must(t, errors.Join(os.Symlink("/bin/sh", dir+"/bin/sh"), os.Symlink("/usr/bin/cut", dir+"/bin/cut")))
 	t.Setenv("PATH", dir+"/bin")
 	must(t, os.CopyFS(dir+shareDir, os.DirFS("../../../../router/edge/proxyconfig/files")))
 	h.write(shareDir+"/edge-as-root.conf", "[Service]\nUser=root\n")

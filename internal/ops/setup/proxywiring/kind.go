@@ -17,7 +17,7 @@ type kind struct {
 	install  string // tells the user how to get the program
 	template string // a file in shareDir
 	output   string // where the template goes, unless prepare picks another directory
-	empty    string // the output before the edge's first run; "" means no file
+	empty    string // the output before the edge's first run
 	static   string // the main configuration, if Apply writes that and the unit
 
 	// prepare checks what only this proxy needs, and completes the plan.
@@ -45,12 +45,12 @@ var kinds = map[string]kind{
 	},
 	"nginx": {
 		unit: "nginx", install: "run 'apt install nginx'",
-		template: "nginx-routes.conf.tmpl", output: "/etc/nginx/conf.d/zz-firebreak.conf",
+		template: "nginx-routes.conf.tmpl", output: "/etc/nginx/conf.d/zz-firebreak.conf", empty: noRoutes,
 		prepare: (*Plan).prepareNginx,
 	},
 	"haproxy": {
 		unit: "haproxy", install: "run 'apt install haproxy'",
-		template: "haproxy-routes.cfg.tmpl", output: haproxyDir + "/firebreak-routes.cfg",
+		template: "haproxy-routes.cfg.tmpl", output: haproxyDir + "/firebreak-routes.cfg", empty: noRoutes,
 		prepare: (*Plan).prepareHAProxy,
 	},
 	"envoy": { // Envoy cannot include a file, so this one runs beside any that the user has

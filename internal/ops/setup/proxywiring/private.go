@@ -21,37 +21,46 @@ const PrivateIP = "169.254.77.1"
 const (
 	privateUnit     = "firebreak-private"
 	privateUnitFile = unitDir + "/" + privateUnit + ".service"
+	privateScript   = unitDir + "/" + privateUnit + ".sh"
 )
 
 //go:embed private.service
 var privateUnitText string
 
-// firewalls are the units that may delete the guard's rule when they start or stop. Each gets a drop-in, even
-// if it is not installed yet.
-var firewalls = []string{"nftables", "iptables", "netfilter-persistent", "ufw", "firewalld"}
-
-//go:embed firewall.conf
-var firewallDropInText string
-
-func firewallDropIn(unit string) string {
-	return unitDir + "/" + unit + ".service.d/" + privateUnit + ".conf"
-}
+//go:embed private.sh
+var privateScriptText string
 
 func usesPrivateIP(p config.Proxy) bool { return strings.HasPrefix(p.Private, PrivateIP+":") }
 
+// CheckPrivateIP returns an error if only a firewall rule keeps other hosts from PrivateIP.
+func CheckPrivateIP(l installation.Layout) error {
+	path := l.SystemPath(privateUnitFile)
+	if !exists(path) || strings.Contains(read(path), privateScript) {
+		return nil
+	}
+	return errors.New("a flush of the firewall opens the private listener to other hosts: delete " + path + ", and run 'firebreak join --private'")
+}
+
 func addPrivateIP(ctx context.Context, l installation.Layout) error {
-	if err := writeOurs(l.SystemPath(privateUnitFile), privateUnitText); err != nil {
+	if err := errors.Join(writeOurs(l.SystemPath(privateScript), privateScriptText), writeOurs(l.SystemPath(privateUnitFile), privateUnitText)); err != nil {
 		return err
 	}
-	for _, unit := range firewalls {
-		if err := writeOurs(l.SystemPath(firewallDropIn(unit)), firewallDropInText); err != nil {
-			return err
-		}
+	if CheckPrivateIP(l) == nil {
+		removeFirewallDropIns(l)
 	}
 	if err := systemctl(ctx, privateUnit, "enable"); err != nil { // this also reloads the units
 		return err
 	}
-	return systemctl(ctx, privateUnit, "reload-or-restart")
+	return systemctl(ctx, privateUnit, "restart") // the address stays meanwhile
+}
+
+// removeFirewallDropIns removes the files with which an older unit has followed the firewalls. They do no harm if they stay.
+func removeFirewallDropIns(l installation.Layout) {
+	paths, _ := filepath.Glob(l.SystemPath(unitDir, "*.service.d", privateUnit+".conf"))
+	for _, path := range paths {
+		_ = removeOurs(path)
+		_ = syscall.Rmdir(filepath.Dir(path)) // it stays unless it is empty
+	}
 }
 
 // removePrivateIP keeps the address if Traefik would not start without it.
@@ -67,12 +76,12 @@ func removePrivateIP(ctx context.Context, l installation.Layout) (warnings []str
 	if err := systemctl(ctx, privateUnit, "disable", "--now"); err != nil {
 		return nil, err
 	}
-	for _, unit := range firewalls {
-		dropIn := l.SystemPath(firewallDropIn(unit))
-		if err := removeOurs(dropIn); err != nil {
+	script := l.SystemPath(privateScript)
+	if exists(script) {
+		if _, err := run(ctx, "sh", script, "remove"); err != nil {
 			return nil, err
 		}
-		_ = syscall.Rmdir(filepath.Dir(dropIn)) // it stays unless it is empty
 	}
-	return nil, errors.Join(removeOurs(path), reloadUnits(ctx))
+	removeFirewallDropIns(l)
+	return nil, errors.Join(removeOurs(path), removeOurs(script), reloadUnits(ctx))
 }

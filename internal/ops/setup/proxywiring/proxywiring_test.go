@@ -175,9 +175,7 @@ func TestTheUsersOwnTraefikStaysAsItIs(t *testing.T) {
 		t.Errorf("Traefik has lost its unit or its address: %q", warnings)
 	}
 	h.remove(privateUnitFile)
-	for _, unit := range firewalls {
-		h.remove(firewallDropIn(unit))
-	}
+	h.remove(privateScript)
 	if diff := cmp.Diff(before, h.etc()); diff != "" {
 		t.Error(diff)
 	}

@@ -64,11 +64,16 @@ func removeRoutes(ctx context.Context, l installation.Layout, name, output strin
 	} else {
 		err = os.RemoveAll(output)
 	}
-	hidden, _ := filepath.Glob(filepath.Join(filepath.Dir(output), "."+filepath.Base(output)+".*")) // the edge's backup, and copies of keys
-	for _, path := range hidden {
+	for _, path := range hiddenFiles(output) {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	return err
+}
+
+// hiddenFiles returns what the edge keeps beside an output: its backup, and copies of keys.
+func hiddenFiles(output string) []string {
+	paths, _ := filepath.Glob(filepath.Join(filepath.Dir(output), "."+filepath.Base(output)+".*"))
+	return paths
 }
 
 // servesOthers reports whether the user has added something to a proxy whose unit Apply may have written.

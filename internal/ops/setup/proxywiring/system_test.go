@@ -1,8 +1,13 @@
 package proxywiring
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
 func TestTheFirstCheckHasTheUnitsVariablesAndHidesThem(t *testing.T) {
@@ -16,19 +21,40 @@ func TestTheFirstCheckHasTheUnitsVariablesAndHidesThem(t *testing.T) {
 	h.wire(Options{Kind: "nginx"})
 }
 
-func TestTheFirewallsLoadTheGuardOnlyWhileThereIsOne(t *testing.T) {
+func TestAUnitThatReliesOnTheFirewallIsNamedAndReplaced(t *testing.T) {
 	h := newHost(t, "nginx")
+	const dropIns = unitDir + "/ufw.service.d"
+	h.write(privateUnitFile, "[Service]\nExecStart=iptables-restore\n")
+	h.write(dropIns+"/firebreak-private.conf", signed("[Service]\n"))
 	h.wire(Options{Kind: "nginx", Private: "on"})
-	for _, unit := range firewalls {
-		if !strings.Contains(h.read(firewallDropIn(unit)), privateUnit+".service") {
-			t.Errorf("%s does not load the guard", unit)
-		}
+	wantError(t, CheckPrivateIP(h.layout), "delete "+h.layout.SystemPath(privateUnitFile)+", and run 'firebreak join --private'")
+	if !exists(h.layout.SystemPath(dropIns)) {
+		t.Error("the user's unit has lost its drop-in")
 	}
-	h.wire(Options{Private: "off"})
-	for _, unit := range firewalls {
-		if exists(h.layout.SystemPath(unitDir, unit+".service.d")) {
-			t.Errorf("%s keeps its drop-in", unit)
+	h.remove(privateUnitFile)
+	h.wire(Options{Private: "on"})
+	must(t, CheckPrivateIP(h.layout))
+	if exists(h.layout.SystemPath(dropIns)) {
+		t.Error("the drop-in stays")
+	}
+}
+
+func TestOtherUsersCannotReadTheOutput(t *testing.T) {
+	for _, name := range config.ProxyKinds() {
+		h := newHost(t, name)
+		o := Options{Kind: name, ACME: "off"}
+		output := h.wire(o).template.To
+		backup := filepath.Join(filepath.Dir(output), "."+filepath.Base(output)+".good")
+		check := func(path string) {
+			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o640 {
+				t.Errorf("%s: %v, %v", path, info, err)
+			}
 		}
+		check(output)
+		must(t, errors.Join(os.WriteFile(backup, nil, 0o600), os.Chmod(backup, 0o644), os.Chmod(output, 0o644)))
+		h.wire(o)
+		check(output)
+		check(backup)
 	}
 }
 

@@ -58,7 +58,7 @@ func (s *site) leaveProxy(kind string) {
 	left := run(s.t, h, `
 		grep -rils -e firebreak -e 'PRIVATE KEY' /etc/`+kind+` || true
 		grep -rl 'join --proxy' /etc/systemd/system || true
-		{ ip address; iptables -S; } | grep -e 169.254.77.1 -e FIREBREAK || true`)
+		{ ip address; ip rule; iptables -S; } | grep -e 169.254.77.1 -e FIREBREAK || true`)
 	if left != "" {
 		s.t.Errorf("leave has left:\n%s", left)
 	}

@@ -43,24 +43,12 @@ func (s *site) restartFirewall() {
 	h := s.fra.Host
 	const call = "curl -H 'Host: shop-db.firebreak.internal' http://169.254.77.1/"
 	for _, command := range []string{
-		"systemctl start nftables", "systemctl restart nftables", "systemctl stop nftables", "systemctl start nftables",
-		"systemctl reload nftables", "systemctl restart nftables firebreak-private",
-		"nft flush ruleset; systemctl reload firebreak-private",
+		"nft flush ruleset", "systemctl start nftables", "systemctl restart systemd-networkd", "systemctl stop firebreak-private",
+		"systemctl restart nftables firebreak-private",
 	} {
 		s.paste(h, command)
-		s.await(h, "iptables -C INPUT -d 169.254.77.1 -j FIREBREAK-PRIVATE") // after a reload, systemctl does not wait for it
 		s.checkDatabaseIsPrivate(h)
 		s.await(h, call, "shop-db iad/")
 	}
-
-	// A guard that cannot be loaded closes the listener, and does not fail the firewall.
-	const dropIn = "/etc/systemd/system/firebreak-private.service.d"
-	run(s.t, h, "mkdir "+dropIn+`; printf '[Service]\nEnvironment=INTERFACES=too-long-for-an-interface\n' >`+dropIn+"/own.conf")
-	run(s.t, h, "systemctl daemon-reload; systemctl restart nftables")
-	if addresses := run(s.t, h, "ip address show dev lo"); strings.Contains(addresses, "169.254.77.1") {
-		s.t.Errorf("the listener is open without its guard:\n%s", addresses)
-	}
-	run(s.t, h, "rm -r "+dropIn+"; systemctl daemon-reload; systemctl reload firebreak-private")
-	s.await(h, call, "shop-db iad/")
 	run(s.t, h, "systemctl enable nftables") // for the next boot
 }
