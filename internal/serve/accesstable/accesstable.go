@@ -108,6 +108,7 @@ func makeRules() []Rule {
 		{router, "ListNamesakes", []identity.Role{identity.Client}, "an edge asks whether it runs twice"},
 		{router, "GetRoutes", []identity.Role{identity.Router, identity.Operator}, "asks an edge for its routes"},
 		{router, "ExchangeAcmeEdges", []identity.Role{identity.Client}, "edges pass a CA's challenges to each other"},
+		{router, "ListRouteSettings", []identity.Role{identity.Client}, "an edge asks which settings files the others have"},
 		{router, "Forget", forgetters, "clears the alarm for a process that is gone; only an operator may name another process"},
 		{router, "ReportStop", []identity.Role{identity.Node, identity.Gateway}, "a short-lived host reports its own shutdown"},
 		{router, "Fleet", append(slices.Clone(edges), identity.Global), "reads the state of all processes"},

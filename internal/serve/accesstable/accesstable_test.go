@@ -108,6 +108,7 @@ var want = map[string]string{
 	"/firebreak.router.v1.RouterService/GetRoutes":     "router operator",
 
 	"/firebreak.router.v1.RouterService/ExchangeAcmeEdges": "client",
+	"/firebreak.router.v1.RouterService/ListRouteSettings": "client",
 
 	"/firebreak.admin.v1.AdminService/Info":     "operator local",
 	"/firebreak.admin.v1.AdminService/Switches": "operator local",

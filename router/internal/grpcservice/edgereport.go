@@ -1,9 +1,12 @@
 package grpcservice
 
 import (
+	"context"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/settingsgap"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
 )
@@ -84,4 +87,10 @@ func firstWithin[M proto.Message](all []M, room int) (first []M, left int) {
 		room -= proto.Size(m)
 	}
 	return all, room
+}
+
+// ListRouteSettings names the settings files of all edges but the caller.
+func (s *Service) ListRouteSettings(ctx context.Context, req *routerv1.ListRouteSettingsRequest) (*routerv1.ListRouteSettingsResponse, error) {
+	caller, _ := rpc.PeerID(ctx)
+	return s.cfg.Monitor.RouteSettings(caller.Name, req.GetHome())
 }

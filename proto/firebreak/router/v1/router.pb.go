@@ -5303,6 +5303,163 @@ func (x *AcmeEdge) GetJoined() bool {
 	return false
 }
 
+type ListRouteSettingsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Home          string                 `protobuf:"bytes,1,opt,name=home,proto3" json:"home,omitempty"` // of the caller; the files of its edges come first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRouteSettingsRequest) Reset() {
+	*x = ListRouteSettingsRequest{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRouteSettingsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRouteSettingsRequest) ProtoMessage() {}
+
+func (x *ListRouteSettingsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRouteSettingsRequest.ProtoReflect.Descriptor instead.
+func (*ListRouteSettingsRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *ListRouteSettingsRequest) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
+type ListRouteSettingsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []*EdgeSettingsFile    `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`                                   // one for each pattern and home; at most 1 MiB
+	UnknownEdges  []string               `protobuf:"bytes,2,rep,name=unknown_edges,json=unknownEdges,proto3" json:"unknown_edges,omitempty"` // the edges of the fleet whose files this router does not know
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRouteSettingsResponse) Reset() {
+	*x = ListRouteSettingsResponse{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRouteSettingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRouteSettingsResponse) ProtoMessage() {}
+
+func (x *ListRouteSettingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRouteSettingsResponse.ProtoReflect.Descriptor instead.
+func (*ListRouteSettingsResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *ListRouteSettingsResponse) GetFiles() []*EdgeSettingsFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *ListRouteSettingsResponse) GetUnknownEdges() []string {
+	if x != nil {
+		return x.UnknownEdges
+	}
+	return nil
+}
+
+// EdgeSettingsFile is a file with the user's own settings for routes, such as a login.
+type EdgeSettingsFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pattern       string                 `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"` // HOST or HOST/PATH
+	Edge          string                 `protobuf:"bytes,2,opt,name=edge,proto3" json:"edge,omitempty"`       // one that has it
+	Home          string                 `protobuf:"bytes,3,opt,name=home,proto3" json:"home,omitempty"`       // of that edge
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EdgeSettingsFile) Reset() {
+	*x = EdgeSettingsFile{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EdgeSettingsFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EdgeSettingsFile) ProtoMessage() {}
+
+func (x *EdgeSettingsFile) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EdgeSettingsFile.ProtoReflect.Descriptor instead.
+func (*EdgeSettingsFile) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *EdgeSettingsFile) GetPattern() string {
+	if x != nil {
+		return x.Pattern
+	}
+	return ""
+}
+
+func (x *EdgeSettingsFile) GetEdge() string {
+	if x != nil {
+		return x.Edge
+	}
+	return ""
+}
+
+func (x *EdgeSettingsFile) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
 type GetRoutesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Edge          string                 `protobuf:"bytes,1,opt,name=edge,proto3" json:"edge,omitempty"`
@@ -5313,7 +5470,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5482,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5495,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetRoutesRequest) GetEdge() string {
@@ -5364,7 +5521,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5376,7 +5533,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5389,7 +5546,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetRoutesResponse) GetTable() *RouteTable {
@@ -5404,13 +5561,14 @@ type RouteQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"` // those of this host name and of its wildcard
 	App           string                 `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
+	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"` // clean; with host, it asks for the settings of that URL
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RouteQuery) Reset() {
 	*x = RouteQuery{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5422,7 +5580,7 @@ func (x *RouteQuery) String() string {
 func (*RouteQuery) ProtoMessage() {}
 
 func (x *RouteQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5435,7 +5593,7 @@ func (x *RouteQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteQuery.ProtoReflect.Descriptor instead.
 func (*RouteQuery) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RouteQuery) GetHost() string {
@@ -5452,6 +5610,13 @@ func (x *RouteQuery) GetApp() string {
 	return ""
 }
 
+func (x *RouteQuery) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
 // RouteTable is the part of an edge's routes that a RouteQuery selects.
 type RouteTable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5461,13 +5626,15 @@ type RouteTable struct {
 	Refused       []*RefusedClaim        `protobuf:"bytes,4,rep,name=refused,proto3" json:"refused,omitempty"`
 	Truncated     bool                   `protobuf:"varint,5,opt,name=truncated,proto3" json:"truncated,omitempty"` // it would be over 3 MiB
 	Starting      bool                   `protobuf:"varint,6,opt,name=starting,proto3" json:"starting,omitempty"`   // some regions have not had the time to answer the edge
+	Settings      string                 `protobuf:"bytes,7,opt,name=settings,proto3" json:"settings,omitempty"`    // which settings files apply to the URL, or why they close it; empty for none
+	Closed        bool                   `protobuf:"varint,8,opt,name=closed,proto3" json:"closed,omitempty"`       // the URL gets 503 because of settings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RouteTable) Reset() {
 	*x = RouteTable{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5646,7 @@ func (x *RouteTable) String() string {
 func (*RouteTable) ProtoMessage() {}
 
 func (x *RouteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5659,7 @@ func (x *RouteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTable.ProtoReflect.Descriptor instead.
 func (*RouteTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RouteTable) GetHome() string {
@@ -5537,6 +5704,20 @@ func (x *RouteTable) GetStarting() bool {
 	return false
 }
 
+func (x *RouteTable) GetSettings() string {
+	if x != nil {
+		return x.Settings
+	}
+	return ""
+}
+
+func (x *RouteTable) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
+}
+
 // Route leads a host name and a path prefix to one service of an app.
 type Route struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -5555,7 +5736,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5567,7 +5748,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5580,7 +5761,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Route) GetRoute() string {
@@ -5659,7 +5840,7 @@ type RefusedClaim struct {
 
 func (x *RefusedClaim) Reset() {
 	*x = RefusedClaim{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5671,7 +5852,7 @@ func (x *RefusedClaim) String() string {
 func (*RefusedClaim) ProtoMessage() {}
 
 func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5684,7 +5865,7 @@ func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedClaim.ProtoReflect.Descriptor instead.
 func (*RefusedClaim) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RefusedClaim) GetClaim() *Route {
@@ -5723,7 +5904,7 @@ type ListNamesakesRequest struct {
 
 func (x *ListNamesakesRequest) Reset() {
 	*x = ListNamesakesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5735,7 +5916,7 @@ func (x *ListNamesakesRequest) String() string {
 func (*ListNamesakesRequest) ProtoMessage() {}
 
 func (x *ListNamesakesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5748,7 +5929,7 @@ func (x *ListNamesakesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamesakesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamesakesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{76}
 }
 
 type ListNamesakesResponse struct {
@@ -5760,7 +5941,7 @@ type ListNamesakesResponse struct {
 
 func (x *ListNamesakesResponse) Reset() {
 	*x = ListNamesakesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5772,7 +5953,7 @@ func (x *ListNamesakesResponse) String() string {
 func (*ListNamesakesResponse) ProtoMessage() {}
 
 func (x *ListNamesakesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5785,7 +5966,7 @@ func (x *ListNamesakesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamesakesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamesakesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListNamesakesResponse) GetNamesakes() []*Namesake {
@@ -5806,7 +5987,7 @@ type Namesake struct {
 
 func (x *Namesake) Reset() {
 	*x = Namesake{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5818,7 +5999,7 @@ func (x *Namesake) String() string {
 func (*Namesake) ProtoMessage() {}
 
 func (x *Namesake) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5831,7 +6012,7 @@ func (x *Namesake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namesake.ProtoReflect.Descriptor instead.
 func (*Namesake) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Namesake) GetInstance() *v1.Instance {
@@ -6280,16 +6461,26 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bAcmeEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
-	"\x06joined\x18\x03 \x01(\bR\x06joined\"]\n" +
+	"\x06joined\x18\x03 \x01(\bR\x06joined\".\n" +
+	"\x18ListRouteSettingsRequest\x12\x12\n" +
+	"\x04home\x18\x01 \x01(\tR\x04home\"}\n" +
+	"\x19ListRouteSettingsResponse\x12;\n" +
+	"\x05files\x18\x01 \x03(\v2%.firebreak.router.v1.EdgeSettingsFileR\x05files\x12#\n" +
+	"\runknown_edges\x18\x02 \x03(\tR\funknownEdges\"T\n" +
+	"\x10EdgeSettingsFile\x12\x18\n" +
+	"\apattern\x18\x01 \x01(\tR\apattern\x12\x12\n" +
+	"\x04edge\x18\x02 \x01(\tR\x04edge\x12\x12\n" +
+	"\x04home\x18\x03 \x01(\tR\x04home\"]\n" +
 	"\x10GetRoutesRequest\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x125\n" +
 	"\x05query\x18\x02 \x01(\v2\x1f.firebreak.router.v1.RouteQueryR\x05query\"J\n" +
 	"\x11GetRoutesResponse\x125\n" +
-	"\x05table\x18\x01 \x01(\v2\x1f.firebreak.router.v1.RouteTableR\x05table\"2\n" +
+	"\x05table\x18\x01 \x01(\v2\x1f.firebreak.router.v1.RouteTableR\x05table\"F\n" +
 	"\n" +
 	"RouteQuery\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x10\n" +
-	"\x03app\x18\x02 \x01(\tR\x03app\"\xe5\x01\n" +
+	"\x03app\x18\x02 \x01(\tR\x03app\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\"\x99\x02\n" +
 	"\n" +
 	"RouteTable\x12\x12\n" +
 	"\x04home\x18\x01 \x01(\tR\x04home\x12\x18\n" +
@@ -6297,7 +6488,9 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06routes\x18\x03 \x03(\v2\x1a.firebreak.router.v1.RouteR\x06routes\x12;\n" +
 	"\arefused\x18\x04 \x03(\v2!.firebreak.router.v1.RefusedClaimR\arefused\x12\x1c\n" +
 	"\ttruncated\x18\x05 \x01(\bR\ttruncated\x12\x1a\n" +
-	"\bstarting\x18\x06 \x01(\bR\bstarting\"\x85\x02\n" +
+	"\bstarting\x18\x06 \x01(\bR\bstarting\x12\x1a\n" +
+	"\bsettings\x18\a \x01(\tR\bsettings\x12\x16\n" +
+	"\x06closed\x18\b \x01(\bR\x06closed\"\x85\x02\n" +
 	"\x05Route\x12\x14\n" +
 	"\x05route\x18\x01 \x01(\tR\x05route\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12\x18\n" +
@@ -6328,7 +6521,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"POLICY_ANY\x10\x01\x12\x0e\n" +
 	"\n" +
 	"POLICY_ALL\x10\x02\x12\x11\n" +
-	"\rPOLICY_QUORUM\x10\x032\x81\v\n" +
+	"\rPOLICY_QUORUM\x10\x032\xf5\v\n" +
 	"\rRouterService\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.router.v1.LookupRequest\x1a#.firebreak.router.v1.LookupResponse\x12P\n" +
 	"\x05Query\x12!.firebreak.router.v1.QueryRequest\x1a\".firebreak.router.v1.QueryResponse0\x01\x12R\n" +
@@ -6344,7 +6537,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\vReleaseHold\x12'.firebreak.router.v1.ReleaseHoldRequest\x1a(.firebreak.router.v1.ReleaseHoldResponse\x12W\n" +
 	"\bDenyHold\x12$.firebreak.router.v1.DenyHoldRequest\x1a%.firebreak.router.v1.DenyHoldResponse\x12Z\n" +
 	"\tGetRoutes\x12%.firebreak.router.v1.GetRoutesRequest\x1a&.firebreak.router.v1.GetRoutesResponse\x12r\n" +
-	"\x11ExchangeAcmeEdges\x12-.firebreak.router.v1.ExchangeAcmeEdgesRequest\x1a..firebreak.router.v1.ExchangeAcmeEdgesResponse\x12f\n" +
+	"\x11ExchangeAcmeEdges\x12-.firebreak.router.v1.ExchangeAcmeEdgesRequest\x1a..firebreak.router.v1.ExchangeAcmeEdgesResponse\x12r\n" +
+	"\x11ListRouteSettings\x12-.firebreak.router.v1.ListRouteSettingsRequest\x1a..firebreak.router.v1.ListRouteSettingsResponse\x12f\n" +
 	"\rListNamesakes\x12).firebreak.router.v1.ListNamesakesRequest\x1a*.firebreak.router.v1.ListNamesakesResponseB\xdb\x01\n" +
 	"\x17com.firebreak.router.v1B\vRouterProtoP\x01ZEgithub.com/firebreak-dev/firebreak/proto/firebreak/router/v1;routerv1\xa2\x02\x03FRX\xaa\x02\x13Firebreak.Router.V1\xca\x02\x13Firebreak\\Router\\V1\xe2\x02\x1fFirebreak\\Router\\V1\\GPBMetadata\xea\x02\x15Firebreak::Router::V1b\x06proto3"
 
@@ -6361,7 +6555,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                       // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),             // 1: firebreak.router.v1.LookupRequest
@@ -6431,68 +6625,71 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*ExchangeAcmeEdgesRequest)(nil),  // 65: firebreak.router.v1.ExchangeAcmeEdgesRequest
 	(*ExchangeAcmeEdgesResponse)(nil), // 66: firebreak.router.v1.ExchangeAcmeEdgesResponse
 	(*AcmeEdge)(nil),                  // 67: firebreak.router.v1.AcmeEdge
-	(*GetRoutesRequest)(nil),          // 68: firebreak.router.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),         // 69: firebreak.router.v1.GetRoutesResponse
-	(*RouteQuery)(nil),                // 70: firebreak.router.v1.RouteQuery
-	(*RouteTable)(nil),                // 71: firebreak.router.v1.RouteTable
-	(*Route)(nil),                     // 72: firebreak.router.v1.Route
-	(*RefusedClaim)(nil),              // 73: firebreak.router.v1.RefusedClaim
-	(*ListNamesakesRequest)(nil),      // 74: firebreak.router.v1.ListNamesakesRequest
-	(*ListNamesakesResponse)(nil),     // 75: firebreak.router.v1.ListNamesakesResponse
-	(*Namesake)(nil),                  // 76: firebreak.router.v1.Namesake
-	nil,                               // 77: firebreak.router.v1.RegionList.RemovalsEntry
-	nil,                               // 78: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	nil,                               // 79: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),               // 80: firebreak.cluster.v1.Coverage
-	(*v11.Pool)(nil),                  // 81: firebreak.pool.v1.Pool
-	(*v1.Value)(nil),                  // 82: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                    // 83: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),                  // 84: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),               // 85: firebreak.cluster.v1.Instance
-	(*v12.Machine)(nil),               // 86: firebreak.region.v1.Machine
-	(*v12.MachineGone)(nil),           // 87: firebreak.region.v1.MachineGone
-	(*v13.RouteDecisions)(nil),        // 88: firebreak.global.v1.RouteDecisions
-	(*v1.Point)(nil),                  // 89: firebreak.cluster.v1.Point
-	(*v12.StatusResponse)(nil),        // 90: firebreak.region.v1.StatusResponse
-	(*v13.StatusResponse)(nil),        // 91: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),            // 92: firebreak.cluster.v1.Certificate
-	(*v12.MachineCount)(nil),          // 93: firebreak.region.v1.MachineCount
+	(*ListRouteSettingsRequest)(nil),  // 68: firebreak.router.v1.ListRouteSettingsRequest
+	(*ListRouteSettingsResponse)(nil), // 69: firebreak.router.v1.ListRouteSettingsResponse
+	(*EdgeSettingsFile)(nil),          // 70: firebreak.router.v1.EdgeSettingsFile
+	(*GetRoutesRequest)(nil),          // 71: firebreak.router.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),         // 72: firebreak.router.v1.GetRoutesResponse
+	(*RouteQuery)(nil),                // 73: firebreak.router.v1.RouteQuery
+	(*RouteTable)(nil),                // 74: firebreak.router.v1.RouteTable
+	(*Route)(nil),                     // 75: firebreak.router.v1.Route
+	(*RefusedClaim)(nil),              // 76: firebreak.router.v1.RefusedClaim
+	(*ListNamesakesRequest)(nil),      // 77: firebreak.router.v1.ListNamesakesRequest
+	(*ListNamesakesResponse)(nil),     // 78: firebreak.router.v1.ListNamesakesResponse
+	(*Namesake)(nil),                  // 79: firebreak.router.v1.Namesake
+	nil,                               // 80: firebreak.router.v1.RegionList.RemovalsEntry
+	nil,                               // 81: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                               // 82: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),               // 83: firebreak.cluster.v1.Coverage
+	(*v11.Pool)(nil),                  // 84: firebreak.pool.v1.Pool
+	(*v1.Value)(nil),                  // 85: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                    // 86: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),                  // 87: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),               // 88: firebreak.cluster.v1.Instance
+	(*v12.Machine)(nil),               // 89: firebreak.region.v1.Machine
+	(*v12.MachineGone)(nil),           // 90: firebreak.region.v1.MachineGone
+	(*v13.RouteDecisions)(nil),        // 91: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),                  // 92: firebreak.cluster.v1.Point
+	(*v12.StatusResponse)(nil),        // 93: firebreak.region.v1.StatusResponse
+	(*v13.StatusResponse)(nil),        // 94: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),            // 95: firebreak.cluster.v1.Certificate
+	(*v12.MachineCount)(nil),          // 96: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	5,   // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
 	3,   // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	80,  // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	81,  // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
-	82,  // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	83,  // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	84,  // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
+	85,  // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,   // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,   // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	83,  // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	86,  // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,   // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	80,  // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	83,  // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,   // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
 	19,  // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	17,  // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	18,  // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
 	10,  // 14: firebreak.router.v1.WatchRequest.check:type_name -> firebreak.router.v1.CheckState
 	14,  // 15: firebreak.router.v1.WatchRequest.trial_answer:type_name -> firebreak.router.v1.TrialAnswer
-	71,  // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	74,  // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
 	5,   // 17: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
 	10,  // 18: firebreak.router.v1.WatchHello.check:type_name -> firebreak.router.v1.CheckState
 	11,  // 19: firebreak.router.v1.CheckState.withheld:type_name -> firebreak.router.v1.WithheldRow
 	12,  // 20: firebreak.router.v1.Trial.rows:type_name -> firebreak.router.v1.RowVersion
 	12,  // 21: firebreak.router.v1.TrialAnswer.survived:type_name -> firebreak.router.v1.RowVersion
-	84,  // 22: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	87,  // 22: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
 	23,  // 23: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
 	24,  // 24: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	85,  // 25: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	88,  // 25: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
 	21,  // 26: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
 	22,  // 27: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
 	20,  // 28: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
 	41,  // 29: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
 	5,   // 30: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
 	25,  // 31: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
-	86,  // 32: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	87,  // 33: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	89,  // 32: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	90,  // 33: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
 	30,  // 34: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
 	34,  // 35: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
 	36,  // 36: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
@@ -6502,38 +6699,38 @@ var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	32,  // 40: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
 	29,  // 41: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
 	28,  // 42: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	88,  // 43: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	70,  // 44: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	91,  // 43: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	73,  // 44: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
 	13,  // 45: firebreak.router.v1.WatchResponse.trial:type_name -> firebreak.router.v1.Trial
 	15,  // 46: firebreak.router.v1.WatchResponse.release:type_name -> firebreak.router.v1.Release
 	16,  // 47: firebreak.router.v1.WatchResponse.other_routers:type_name -> firebreak.router.v1.OtherRouters
-	89,  // 48: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	92,  // 48: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
 	26,  // 49: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
 	41,  // 50: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	77,  // 51: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
-	86,  // 52: firebreak.router.v1.MachineHeld.state:type_name -> firebreak.region.v1.Machine
-	80,  // 53: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	80,  // 54: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	89,  // 55: firebreak.router.v1.RegionStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
-	78,  // 56: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	80,  // 51: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
+	89,  // 52: firebreak.router.v1.MachineHeld.state:type_name -> firebreak.region.v1.Machine
+	83,  // 53: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	83,  // 54: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	92,  // 55: firebreak.router.v1.RegionStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	81,  // 56: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
 	41,  // 57: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	80,  // 58: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	83,  // 58: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
 	43,  // 59: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
 	42,  // 60: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
 	41,  // 61: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
 	19,  // 62: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	84,  // 63: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	87,  // 63: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
 	46,  // 64: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
 	54,  // 65: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
 	55,  // 66: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
 	53,  // 67: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
 	55,  // 68: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
-	90,  // 69: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	91,  // 70: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	93,  // 69: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	94,  // 70: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
 	45,  // 71: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
 	19,  // 72: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	92,  // 73: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	79,  // 74: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	95,  // 73: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	82,  // 74: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
 	56,  // 75: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
 	55,  // 76: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
 	59,  // 77: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
@@ -6541,50 +6738,53 @@ var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	60,  // 79: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
 	60,  // 80: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
 	67,  // 81: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
-	70,  // 82: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	71,  // 83: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	72,  // 84: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	73,  // 85: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	72,  // 86: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	72,  // 87: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	76,  // 88: firebreak.router.v1.ListNamesakesResponse.namesakes:type_name -> firebreak.router.v1.Namesake
-	85,  // 89: firebreak.router.v1.Namesake.instance:type_name -> firebreak.cluster.v1.Instance
-	93,  // 90: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,   // 91: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,   // 92: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,   // 93: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	37,  // 94: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	39,  // 95: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	44,  // 96: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	51,  // 97: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	47,  // 98: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	49,  // 99: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	57,  // 100: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	61,  // 101: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	63,  // 102: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	68,  // 103: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	65,  // 104: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
-	74,  // 105: firebreak.router.v1.RouterService.ListNamesakes:input_type -> firebreak.router.v1.ListNamesakesRequest
-	2,   // 106: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,   // 107: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	26,  // 108: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	38,  // 109: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	40,  // 110: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	45,  // 111: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	52,  // 112: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	48,  // 113: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	50,  // 114: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	58,  // 115: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	62,  // 116: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	64,  // 117: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	69,  // 118: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	66,  // 119: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
-	75,  // 120: firebreak.router.v1.RouterService.ListNamesakes:output_type -> firebreak.router.v1.ListNamesakesResponse
-	106, // [106:121] is the sub-list for method output_type
-	91,  // [91:106] is the sub-list for method input_type
-	91,  // [91:91] is the sub-list for extension type_name
-	91,  // [91:91] is the sub-list for extension extendee
-	0,   // [0:91] is the sub-list for field type_name
+	70,  // 82: firebreak.router.v1.ListRouteSettingsResponse.files:type_name -> firebreak.router.v1.EdgeSettingsFile
+	73,  // 83: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	74,  // 84: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	75,  // 85: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	76,  // 86: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	75,  // 87: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	75,  // 88: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	79,  // 89: firebreak.router.v1.ListNamesakesResponse.namesakes:type_name -> firebreak.router.v1.Namesake
+	88,  // 90: firebreak.router.v1.Namesake.instance:type_name -> firebreak.cluster.v1.Instance
+	96,  // 91: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,   // 92: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,   // 93: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,   // 94: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	37,  // 95: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	39,  // 96: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	44,  // 97: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	51,  // 98: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	47,  // 99: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	49,  // 100: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	57,  // 101: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	61,  // 102: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	63,  // 103: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	71,  // 104: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	65,  // 105: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
+	68,  // 106: firebreak.router.v1.RouterService.ListRouteSettings:input_type -> firebreak.router.v1.ListRouteSettingsRequest
+	77,  // 107: firebreak.router.v1.RouterService.ListNamesakes:input_type -> firebreak.router.v1.ListNamesakesRequest
+	2,   // 108: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,   // 109: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	26,  // 110: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	38,  // 111: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	40,  // 112: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	45,  // 113: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	52,  // 114: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	48,  // 115: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	50,  // 116: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	58,  // 117: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	62,  // 118: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	64,  // 119: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	72,  // 120: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	66,  // 121: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
+	69,  // 122: firebreak.router.v1.RouterService.ListRouteSettings:output_type -> firebreak.router.v1.ListRouteSettingsResponse
+	78,  // 123: firebreak.router.v1.RouterService.ListNamesakes:output_type -> firebreak.router.v1.ListNamesakesResponse
+	108, // [108:124] is the sub-list for method output_type
+	92,  // [92:108] is the sub-list for method input_type
+	92,  // [92:92] is the sub-list for extension type_name
+	92,  // [92:92] is the sub-list for extension extendee
+	0,   // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -6633,7 +6833,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   79,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

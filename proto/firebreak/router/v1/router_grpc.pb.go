@@ -37,6 +37,7 @@ const (
 	RouterService_DenyHold_FullMethodName          = "/firebreak.router.v1.RouterService/DenyHold"
 	RouterService_GetRoutes_FullMethodName         = "/firebreak.router.v1.RouterService/GetRoutes"
 	RouterService_ExchangeAcmeEdges_FullMethodName = "/firebreak.router.v1.RouterService/ExchangeAcmeEdges"
+	RouterService_ListRouteSettings_FullMethodName = "/firebreak.router.v1.RouterService/ListRouteSettings"
 	RouterService_ListNamesakes_FullMethodName     = "/firebreak.router.v1.RouterService/ListNamesakes"
 )
 
@@ -83,6 +84,8 @@ type RouterServiceClient interface {
 	// ExchangeAcmeEdges notes that the calling edge gets certificates by ACME, and lists the other edges
 	// that have said so in the last two minutes.
 	ExchangeAcmeEdges(ctx context.Context, in *ExchangeAcmeEdgesRequest, opts ...grpc.CallOption) (*ExchangeAcmeEdgesResponse, error)
+	// ListRouteSettings names the settings files of all edges but the caller.
+	ListRouteSettings(ctx context.Context, in *ListRouteSettingsRequest, opts ...grpc.CallOption) (*ListRouteSettingsResponse, error)
 	// ListNamesakes gives the edges at this router that have the caller's name and host key, including the
 	// caller. An edge asks it to find out whether it is a copy.
 	ListNamesakes(ctx context.Context, in *ListNamesakesRequest, opts ...grpc.CallOption) (*ListNamesakesResponse, error)
@@ -257,6 +260,16 @@ func (c *routerServiceClient) ExchangeAcmeEdges(ctx context.Context, in *Exchang
 	return out, nil
 }
 
+func (c *routerServiceClient) ListRouteSettings(ctx context.Context, in *ListRouteSettingsRequest, opts ...grpc.CallOption) (*ListRouteSettingsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListRouteSettingsResponse)
+	err := c.cc.Invoke(ctx, RouterService_ListRouteSettings_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *routerServiceClient) ListNamesakes(ctx context.Context, in *ListNamesakesRequest, opts ...grpc.CallOption) (*ListNamesakesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListNamesakesResponse)
@@ -310,6 +323,8 @@ type RouterServiceServer interface {
 	// ExchangeAcmeEdges notes that the calling edge gets certificates by ACME, and lists the other edges
 	// that have said so in the last two minutes.
 	ExchangeAcmeEdges(context.Context, *ExchangeAcmeEdgesRequest) (*ExchangeAcmeEdgesResponse, error)
+	// ListRouteSettings names the settings files of all edges but the caller.
+	ListRouteSettings(context.Context, *ListRouteSettingsRequest) (*ListRouteSettingsResponse, error)
 	// ListNamesakes gives the edges at this router that have the caller's name and host key, including the
 	// caller. An edge asks it to find out whether it is a copy.
 	ListNamesakes(context.Context, *ListNamesakesRequest) (*ListNamesakesResponse, error)
@@ -364,6 +379,9 @@ func (UnimplementedRouterServiceServer) GetRoutes(context.Context, *GetRoutesReq
 }
 func (UnimplementedRouterServiceServer) ExchangeAcmeEdges(context.Context, *ExchangeAcmeEdgesRequest) (*ExchangeAcmeEdgesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExchangeAcmeEdges not implemented")
+}
+func (UnimplementedRouterServiceServer) ListRouteSettings(context.Context, *ListRouteSettingsRequest) (*ListRouteSettingsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListRouteSettings not implemented")
 }
 func (UnimplementedRouterServiceServer) ListNamesakes(context.Context, *ListNamesakesRequest) (*ListNamesakesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListNamesakes not implemented")
@@ -616,6 +634,24 @@ func _RouterService_ExchangeAcmeEdges_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RouterService_ListRouteSettings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListRouteSettingsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouterServiceServer).ListRouteSettings(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouterService_ListRouteSettings_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouterServiceServer).ListRouteSettings(ctx, req.(*ListRouteSettingsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RouterService_ListNamesakes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListNamesakesRequest)
 	if err := dec(in); err != nil {
@@ -684,6 +720,10 @@ var RouterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ExchangeAcmeEdges",
 			Handler:    _RouterService_ExchangeAcmeEdges_Handler,
+		},
+		{
+			MethodName: "ListRouteSettings",
+			Handler:    _RouterService_ListRouteSettings_Handler,
 		},
 		{
 			MethodName: "ListNamesakes",
