@@ -62,6 +62,7 @@ type decidedRoute struct {
 	Complete  bool     `json:"complete"`
 
 	existed bool     // some edge had the route
+	served  []string // the apps for which it was not vacant
 	waiting []string // homes that have the route for another app, and no claim of the accepted one
 }
 
@@ -120,6 +121,7 @@ func describeDecision(d route.Decision, before routeview.List) decidedRoute {
 		out.existed = out.existed || concerns(r.Route, r.Homes...)
 		if concerns(r.Route, r.Homes...) && r.State == routeview.Active {
 			add(&out.ClaimedBy, r.App)
+			add(&out.served, r.App)
 		}
 		for _, home := range r.Homes {
 			if concerns(r.Route, home) && r.State == routeview.Active && r.App != d.App && slices.Contains(r.Regions, home) {
@@ -159,8 +161,8 @@ func (d decidedRoute) text() string {
 		return subject + "accepted for app " + d.App
 	case d.App != "":
 		return subject + "accepted for app " + d.App + ", but no machine of that app claims it, so no request moves until one does"
-	case len(d.ClaimedBy) > 0:
-		return subject + "machines of " + alarm.JoinNames(d.ClaimedBy) + " still claim it, so edges may go on serving it. " +
+	case len(d.served) > 0:
+		return subject + "machines of " + alarm.JoinNames(d.served) + " still claim it, so edges may go on serving it. " +
 			"To end it, stop them, and run this command again"
 	case !d.existed && d.Complete:
 		return subject + "no edge has it"
