@@ -14,6 +14,7 @@ import (
 const (
 	maxRuleHosts = 1000 // keeps a regular expression within Go's limit
 	maxPoolName  = 190  // bytes of a pool's name with the domain; the other labels of a DNS name take up to 60
+	maxPoolDots  = 8    // in a host that the example can put into lower case
 )
 
 // Caddy is the routes as the example caddy-routes needs them. The time of a reload grows with the size of
@@ -21,6 +22,9 @@ const (
 type Caddy struct {
 	HTTP, HTTPS, Private CaddyBlock
 	ChallengeRelay       string // as in Config
+
+	pass  *pass
+	pools *CaddyPools // nil until the template asks
 }
 
 // DelaysClose reports that Caddy knows stream_close_delay. Users' stored copies of the example ask.
@@ -28,6 +32,7 @@ func (*Caddy) DelaysClose() bool { return true }
 
 // CaddyBlock is a site block of a Caddyfile.
 type CaddyBlock struct {
+	Private   bool // it is the private listener
 	Hosts     []string
 	Domains   []string     // the hosts with * as their first label, each once
 	Rules     []*CaddyRule // the first that matches applies
@@ -42,7 +47,7 @@ type CaddyRule struct {
 }
 
 type caddyAction struct {
-	Pool     string // its name at the edge's DNS server, in which ${1} is the host
+	Pool     string // its name in CaddyPools and at the edge's DNS server, in which ${1} is the host
 	Protocol string // or "closed" for 503, or "unknown" for 404
 	Settings int    // an index into those of the block
 	Secure   bool   // the hosts are served with TLS
@@ -86,9 +91,10 @@ func (p *pass) caddy() (*Caddy, error) {
 	p.routing.caddy = &Caddy{
 		HTTP:    p.caddyBlock(sites),
 		HTTPS:   p.caddyBlock(slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return !isSecure(s, cfg.Proxy) })),
-		Private: CaddyBlock{Protocols: []string{endpoint.HTTP1, endpoint.H2C, endpoint.HTTPS}},
+		Private: CaddyBlock{Private: true, Protocols: []string{endpoint.HTTP1, endpoint.H2C, endpoint.HTTPS}},
 
 		ChallengeRelay: cfg.ChallengeRelay,
+		pass:           p,
 	}
 	return p.routing.caddy, nil
 }
@@ -110,7 +116,8 @@ func (p *pass) caddyBlock(sites []Site) (b CaddyBlock) {
 		domains["*"+s.Host[strings.IndexByte(s.Host+".", '.'):]] = true
 		mixed := s.MixedSettings()
 		for _, r := range s.Routes {
-			action := caddyAction{Pool: p.caddyPool(r), Protocol: "closed", Settings: include(&b.Settings, r.Settings), Mixed: mixed, path: r.Path}
+			matched, _ := p.routing.table.Match(r.Host, r.Path) // a wildcard or a settings file may have added r
+			action := caddyAction{Pool: p.caddyPoolOf(matched.Pattern), Protocol: "closed", Settings: include(&b.Settings, r.Settings), Mixed: mixed, path: r.Path}
 			if !r.Broken {
 				action.Protocol = r.Protocol
 				include(&b.Protocols, r.Protocol)
@@ -134,12 +141,12 @@ func include(list *[]string, text string) int {
 	return slices.Index(*list, text)
 }
 
-// caddyPool returns the name by which the edge's DNS server knows a route. If possible, that has the
-// request's host, so that other hosts can share the rule.
-func (p *pass) caddyPool(r Route) string {
-	matched, _ := p.routing.table.Match(r.Host, r.Path) // a wildcard or a settings file may have added r
-	if matched.IsWildcard() || len(backend.RouteName(matched.Host, matched.Path)+p.inputs.cfg.domain()) > maxPoolName {
-		return backend.RouteLabel(matched.Pattern)
+// caddyPoolOf returns the name of a route's pool. If possible, that has the request's host, so that other
+// hosts can share the rule.
+func (p *pass) caddyPoolOf(r route.Pattern) string {
+	tooLong := len(backend.RouteName(r.Host, r.Path)+p.inputs.cfg.domain()) > maxPoolName || strings.Count(r.Host, ".") > maxPoolDots
+	if r.IsWildcard() || tooLong {
+		return backend.RouteLabel(r)
 	}
-	return backend.RouteName("${1}", matched.Path)
+	return backend.RouteName("${1}", r.Path)
 }

@@ -124,12 +124,16 @@ func copyName(name string) string {
 // gets 0644 less the umask.
 func (c *change) write(path string, text []byte) error {
 	if err := c.replace(path, text); err != nil {
-		if at, ok := errors.AsType[*fs.PathError](err); ok {
-			err = at.Err // the path is a random one
-		}
-		return fmt.Errorf("user %d cannot write in directory %s: %w", os.Getuid(), filepath.Dir(path), err)
+		return writeError(filepath.Dir(path), err)
 	}
 	return nil
+}
+
+func writeError(dir string, err error) error {
+	if at, ok := errors.AsType[*fs.PathError](err); ok {
+		err = at.Err // the path is a random one
+	}
+	return fmt.Errorf("user %d cannot write in directory %s: %w", os.Getuid(), dir, err)
 }
 
 func (c *change) replace(path string, text []byte) error {

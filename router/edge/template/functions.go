@@ -42,8 +42,9 @@ type pass struct {
 	expires  time.Time // the first end of a period of the function every; zero for none
 
 	template  *template.Template
-	attached  map[string]bool // the names of its attachments
-	attaching bool            // it is rendering an attachment
+	attached  map[string]bool   // the names of its attachments
+	attaching bool              // it is rendering an attachment
+	poolFiles map[string]string // the texts of Caddy's pool files, by name; nil if it uses none
 }
 
 // snapshot keeps what the passes of one update have read from the catalog. So all parts of a

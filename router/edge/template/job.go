@@ -219,6 +219,14 @@ func needed(changes []*change) []*change {
 // template has failed keeps its text, and the check decides whether the others fit it. If the
 // files could not be written or have failed their check, install returns that error too.
 func (j *job) install(ctx context.Context, changes []*change, errs []error, now time.Time) (refusal error) {
+	for i, t := range j.targets {
+		if errs[i] != nil {
+			continue
+		}
+		if errs[i] = t.writePools(); errs[i] != nil {
+			changes[i] = nil // its text may name a file that is missing
+		}
+	}
 	needed := needed(changes)
 	if j.postponed = len(needed) > 0 && now.Before(j.reloadAt()); len(needed) == 0 || j.postponed && !j.files.reloads() {
 		return nil

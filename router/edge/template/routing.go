@@ -158,16 +158,22 @@ func (p *pass) candidatesOf(app string) []catalog.Endpoint {
 	return p.seen.candidates(p.lookup(app).Candidates)
 }
 
-func (p *pass) poolEndpoints(pool backend.Pool) []Endpoint {
-	if p.routing.endpoints == nil {
-		p.routing.endpoints = map[backend.Pool][]Endpoint{}
+func (p *pass) poolTargets(pool backend.Pool) []endpoint.Target {
+	if p.routing.indexes == nil {
 		p.routing.indexes = map[string]*endpoint.HostIndex{}
 	}
 	if p.routing.indexes[pool.App] == nil {
 		p.routing.indexes[pool.App] = endpoint.NewHostIndex(p.candidatesOf(pool.App))
 	}
+	return p.routing.indexes[pool.App].Select(pool.Selector(), p.inputs.cfg.Catalog.Locality())
+}
+
+func (p *pass) poolEndpoints(pool backend.Pool) []Endpoint {
+	if p.routing.endpoints == nil {
+		p.routing.endpoints = map[backend.Pool][]Endpoint{}
+	}
 	if p.routing.endpoints[pool] == nil {
-		p.routing.endpoints[pool] = p.endpointsOf(p.routing.indexes[pool.App].Select(pool.Selector(), p.inputs.cfg.Catalog.Locality()))
+		p.routing.endpoints[pool] = p.endpointsOf(p.poolTargets(pool))
 	}
 	return p.routing.endpoints[pool]
 }

@@ -140,7 +140,7 @@ func (p *probing) partitionAndRestart(after time.Duration, cutOff ...*worker) {
 
 // interrupt sends requests during a fault and after it, and fails the test unless the proxies recover.
 func (p *probing) interrupt(fault string, length, after time.Duration, begin, end func()) {
-	fronts := p.withoutCaddy()
+	fronts := p.fronts
 	tr := &traffic{}
 	tr.stop = judge.Start(tr.Record, steadyRoutes(fronts, "web", "cart", "news")...)
 	defer tr.stop()

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
@@ -58,18 +57,9 @@ func stopAll(p *probing) {
 	}
 }
 
-// withoutCaddy returns the proxies that work while their edge is down. Caddy asks its edge for each request.
-func (p *probing) withoutCaddy() []front {
-	return slices.DeleteFunc(slices.Clone(p.fronts), func(f front) bool { return f.name == string(realproxy.Caddy) })
-}
-
 // endure sends requests while an outage begins, and then for some time.
 func (p *probing) endure(o outage, d time.Duration) {
-	fronts := p.fronts
-	if o.name == totalOutage {
-		fronts = p.withoutCaddy()
-	}
-	routes := steadyRoutes(fronts, "web", "cart")
+	routes := steadyRoutes(p.fronts, "web", "cart")
 	finish := p.startSteady(routes, succeeded)
 	o.stop(p)
 	finish()
@@ -78,7 +68,7 @@ func (p *probing) endure(o outage, d time.Duration) {
 
 // startOnlyEdges follows a total outage, so the edges have only their files.
 func (p *probing) startOnlyEdges() {
-	finish := p.startSteady(steadyRoutes(p.withoutCaddy(), "web", "cart"), succeeded)
+	finish := p.startSteady(steadyRoutes(p.fronts, "web", "cart"), succeeded)
 	for _, e := range p.edges {
 		e.Start(p.t, "edge")
 	}

@@ -9,9 +9,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
@@ -36,18 +38,21 @@ func TestCaddy(t *testing.T) {
 		w.Header().Set("Got-App", string(body)+r.Header.Get("Firebreak-Unsent"))
 	}))
 	defer posts.Close()
+	hangsUp := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer hangsUp.Close()
 	shop := startMachine(t, "shop", "", "shop."+plain)
 	w.publish(t, abroad, startMachine(t, "far", ""))
 	w.publish(t, home, shop,
-		startMachine(t, "chat", "", "chat."+plain, "own."+plain, "own."+secure, "login."+plain),
+		startMachine(t, "chat", "", "chat."+plain, "chat."+secure, "own."+plain, "own."+secure, "login."+plain),
 		machineAt(t, posts.Listener.Addr().String(), "posts", "", "posts."+plain),
 		startMachine(t, "half", "", "half."+plain), machineAt(t, dead, "half", "", "half."+plain),
+		startMachine(t, "flaky", "", "flaky."+plain), machineAt(t, hangsUp.Listener.Addr().String(), "flaky", "", "flaky."+plain),
 	)
 	f := w.startFront(t, realproxy.Caddy, func(cfg *realproxy.Config) {
 		cfg.Routes.HTTPS = freePort(t)
 		cfg.Routes.Settings = t.TempDir()
 		writeFile(t, cfg.Routes.Settings, "login."+plain+".caddy", "basicauth {\n}\n")
-		writeFile(t, cfg.Routes.Settings, "half."+plain+".caddy", "uri strip_prefix /a\n")
+		writeFile(t, cfg.Routes.Settings, "half."+plain+".caddy", "uri strip_prefix /a\nrequest_header Host chat."+plain+"\n")
 		dir := filepath.Join(cfg.Dir, "caddy")
 		harness.Check(t, os.Mkdir(dir, 0o700))
 		writeFile(t, dir, "own.site", fmt.Sprintf(ownSites, cfg.Routes.HTTP))
@@ -55,7 +60,7 @@ func TestCaddy(t *testing.T) {
 	for _, app := range []string{"shop", "chat", "half"} {
 		f.http.await(t, request{host: app + "." + plain}, app)
 	}
-	harness.Await(t, "a POST arrives", func() error { return oneOf("outcome", f.post("first"), "first") })
+	harness.Await(t, "a POST arrives", func() error { return oneOf("outcome", f.private.post(privatePosts, "first"), "first") })
 
 	t.Run("OwnSitesKeepTheirNames", func(t *testing.T) {
 		f.http.await(t, request{host: "other.test"}, "default")
@@ -67,6 +72,12 @@ func TestCaddy(t *testing.T) {
 		f.http.await(t, request{host: "login." + plain}, "401")
 		for range 30 {
 			harness.Check(t, oneOf("target", f.http.await(t, request{host: "half." + plain, target: "/a/a/b"}, "half").Get("Got-Target"), "/a/b"))
+		}
+	})
+	t.Run("AGETGoesToAnotherMachineAfterAHangUp", func(t *testing.T) {
+		f.http.await(t, request{host: "flaky." + plain}, "flaky")
+		for range 30 {
+			harness.Check(t, f.http.check(request{host: "flaky." + plain}, "flaky"))
 		}
 	})
 	t.Run("AWebSocketSurvivesDeploysAndARestartOfTheEdge", func(t *testing.T) {
@@ -89,7 +100,7 @@ func TestCaddy(t *testing.T) {
 		f.http.await(t, request{host: "shop." + plain}, "shop")
 		harness.Check(t, echo(socket))
 	})
-	t.Run("APOSTWaitsForTheEdgeAndIsSentOnce", func(t *testing.T) {
+	t.Run("APrivatePOSTWaitsForTheEdgeAndIsSentOnce", func(t *testing.T) {
 		for _, c := range [][]string{{"body", "body"}, {"drop", "502", "503"}} {
 			harness.Check(t, oneOf("outcome", f.postOverRestart(t, c[0]), c[1:]...))
 		}
@@ -111,6 +122,49 @@ func TestCaddy(t *testing.T) {
 		f.http.await(t, request{host: "MANY1." + plain}, "many")
 		harness.Check(t, echo(socket))
 	})
+	t.Run("RoutesNeedNoEdge", func(t *testing.T) { // it is last, because it replaces Caddy
+		serves := func() {
+			t.Helper()
+			for range 20 {
+				harness.Check(t, f.http.check(request{host: "chat." + plain}, "chat"))
+				harness.Check(t, f.https.check(request{host: "chat." + secure}, "chat"))
+				harness.Check(t, oneOf("a POST beside a dead machine", f.http.post("half."+plain, "body"), "half"))
+			}
+			harness.Check(t, f.http.check(request{host: "login." + plain}, "401"))
+		}
+		harness.Check(t, syscall.Kill(f.EdgePID(), syscall.SIGSTOP))
+		serves()
+		f.KillEdge()
+		serves()
+		f.restartCaddy(t)
+		serves()
+	})
+}
+
+// restartCaddy kills Caddy, and runs another with the same files until the test ends.
+func (f *front) restartCaddy(t *testing.T) {
+	pid := f.ProxyPID()
+	harness.Check(t, syscall.Kill(pid, syscall.SIGKILL))
+	harness.Await(t, "Caddy has ended", func() error { return oneOf("signal", fmt.Sprint(syscall.Kill(pid, 0)), syscall.ESRCH.Error()) })
+	program, err := f.kind.Program()
+	harness.Check(t, err)
+	dir := filepath.Join(f.Dir, "caddy")
+	log, err := os.Create(filepath.Join(dir, "restarted.log"))
+	harness.Check(t, err)
+	defer log.Close()
+	cmd := exec.CommandContext(t.Context(), program, "run", "--config", filepath.Join(dir, "Caddyfile"))
+	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+dir, "XDG_DATA_HOME="+dir)
+	cmd.Stderr = log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	ended := make(chan error, 1)
+	harness.Check(t, real.StartChild(cmd, func(err error) { ended <- err }))
+	t.Cleanup(func() { <-ended })
+	harness.Await(t, "Caddy has started", func() error {
+		if text := f.caddyFile(t, "restarted.log"); !strings.Contains(text, "serving initial configuration") {
+			return errors.New(text)
+		}
+		return nil
+	})
 }
 
 // ownSites begins with a default site, as Debian's Caddyfile does.
@@ -131,9 +185,11 @@ func (f *front) caddyFile(t *testing.T, name string) string {
 	return string(text)
 }
 
-func (f *front) post(body string) (outcome string) {
+const privatePosts = "posts.firebreak.internal"
+
+func (l listener) post(host, body string) (outcome string) {
 	lines := []string{fmt.Sprint("Content-Length: ", len(body)), "", body}
-	return f.http.send(request{method: "POST", host: "posts." + plain, headers: lines}).outcome
+	return l.send(request{method: "POST", host: host, headers: lines}).outcome
 }
 
 // postOverRestart starts the edge only after Caddy has missed it.
@@ -141,7 +197,7 @@ func (f *front) postOverRestart(t *testing.T, body string) string {
 	f.StopEdge()
 	logged := len(f.caddyFile(t, "log"))
 	outcome := make(chan string, 1)
-	go func() { outcome <- f.post(body) }()
+	go func() { outcome <- f.private.post(privatePosts, body) }()
 	harness.Await(t, "Caddy misses the edge", func() error {
 		if !strings.Contains(f.caddyFile(t, "log")[logged:], "dynamic upstreams") {
 			return errors.New("its log has no failed lookup")
