@@ -42,6 +42,7 @@ For a URL, the command asks the edges for its route, or why it has none, and
 then explains the route's app and service at one of them. If edges send the URL
 to different apps or regions, it shows that for one edge of each home. It adds
 the alarms of those edges and about labels. It does not check certificates.
+For APP.firebreak.internal, it explains the app.
 
 The exit codes are the same as for 'firebreak where'.`,
 		Annotations: jsonhelp.Section(explainJSON, coverageJSON, explainURLJSON, routeJSON, machineJSON, alarmJSON),

@@ -105,7 +105,7 @@ others | the routes of edges that disagree
 destinations | only if edges send the URL to different places; one object for each home and route:
   edges, home |
   goes_to | the app and the regions' shares at the first of these edges, in words
-explanation | for an active route: the answer about its app and service
+explanation | for an active route or a private name: the answer about its app and service
 attention | the alarms of the edges that were asked, and those about labels
 notes | doubtful machines in the pool, and what the answer does not cover
 ` + routeSourcesJSON

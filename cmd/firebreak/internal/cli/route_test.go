@@ -67,6 +67,7 @@ func TestOperatorsSeeAndDecideTheRoutesOfEdgesAtTwoRouters(t *testing.T) {
 	sees("route list", hasRow("shop.example.com/api", "api", "http", "active", "ams", "e-ams", "e-iad"))
 	sees("explain https://shop.example.com/api", exitsWith(0, "The edges disagree", "firebreak route accept shop.example.com/api api --home iad"))
 	sees("explain staging.example.com --edge e-iad", hasRow("web1", "iad/iad-1", "none: the home does not claim the route"))
+	sees("explain http://web.firebreak.internal/", exitsWith(0, "all machines of app web", "traffic"))
 	sees("explain https://shop.example.com/api", hasRow("e-iad", "iad", `app web in iad \(100 %\)`))
 	sees("explain https://shop.example.com/api", hasRow("e-ams", "ams", `app api in ams \(100 %\)`))
 	sees("explain shop.example.com --edge e-iad -v", exitsWith(0, "without a health check: web1", "does not cover certificates"))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
@@ -34,6 +35,15 @@ func ParseURL(text string) (URL, error) {
 	}
 	host := strings.ToLower(strings.TrimSuffix(u.Hostname(), "."))
 	return URL{Text: text, Host: host, Path: route.CleanPath(u.EscapedPath()), sentHost: u.Host, sentPath: u.EscapedPath()}, nil
+}
+
+// PrivateApp returns APP if the host is APP.firebreak.internal, and else "".
+func (u URL) PrivateApp() string {
+	app, isPrivate := strings.CutSuffix(u.Host, ".firebreak.internal")
+	if !isPrivate || fleet.App(app).Check() != nil {
+		return ""
+	}
+	return app
 }
 
 // wouldLeadTo reports whether an edge would send the URL to a refused claim, if it accepted that claim.
@@ -106,10 +116,12 @@ func (m Match) whyNone() string {
 		}
 	}
 	switch {
+	case m.PrivateApp() != "":
+		return "This private name needs no route: it leads to all machines of app " + m.PrivateApp() + "."
 	case len(edges) == 0:
 		return "No edge has answered, so the route is unknown."
 	case strings.HasSuffix(m.Host, ".firebreak.internal"):
-		return none + "only a private listener serves this name."
+		return none + "a private listener serves only APP.firebreak.internal."
 	case !slices.ContainsFunc(edges, func(e Edge) bool { return e.serves(m.Host) }):
 		return none + "the key proxy.domains allows only " + alarm.JoinNames(domains) + "."
 	case len(m.Refused) > 0:

@@ -15,7 +15,7 @@ import (
 // URLAnswer says where a URL leads, and which machines get its requests.
 type URLAnswer struct {
 	routeview.Match
-	Explanation *Answer       `json:"explanation,omitempty"` // nil without an active route
+	Explanation *Answer       `json:"explanation,omitempty"` // nil without an active route or a private name
 	Attention   []alarm.Alarm `json:"attention"`             // about the edges and the labels, unless Explanation has them
 	Notes       []string      `json:"notes"`                 // what else may make a request fail or go astray
 
@@ -27,6 +27,9 @@ func URL(ctx context.Context, c *client.Client, text, edgeName string) (a URLAns
 	err = getRoutes(ctx, c, matchPath(text, edgeName), &a.Match)
 	if err != nil {
 		return a, err
+	}
+	if a.Route == nil && a.PrivateApp() != "" {
+		return a, a.explainPrivateApp(ctx, c, edgeName)
 	}
 	if a.Route != nil && a.Route.State != routeview.Vacant {
 		if err := a.explainApp(ctx, c, edgeName); err != nil {
@@ -58,6 +61,15 @@ func (a *URLAnswer) explainApp(ctx context.Context, c *client.Client, edgeName s
 		app, err = App(ctx, c, q)
 	}
 	a.Explanation = &app
+	return err
+}
+
+// explainPrivateApp explains the app of a private name. No route, label or settings file concerns that.
+func (a *URLAnswer) explainPrivateApp(ctx context.Context, c *client.Client, edgeName string) error {
+	app, err := App(ctx, c, Query{App: a.PrivateApp(), Edge: edgeName})
+	a.Explanation = &app
+	a.Attention = []alarm.Alarm{}
+	a.Notes = []string{}
 	return err
 }
 

@@ -1,12 +1,10 @@
 package explain
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 )
 
@@ -58,43 +56,19 @@ func (a *URLAnswer) findNotes() {
 	if a.Explanation == nil {
 		return
 	}
-	var unlabelled, labelledOtherwise, unchecked []string
+	var unchecked []string
 	for _, m := range a.Explanation.Machines {
-		switch {
-		case !m.Traffic:
-			continue
-		case len(m.Routes) == 0:
-			unlabelled = append(unlabelled, m.ID)
-		case !slices.ContainsFunc(m.Routes, a.isClaimedBy):
-			labelledOtherwise = append(labelledOtherwise, m.ID)
-		}
-		if m.Health == "" {
+		if m.Traffic && m.Health == "" {
 			unchecked = append(unchecked, m.ID)
 		}
 	}
-	note := func(ids []string, format string) {
-		if len(ids) > 0 {
-			a.Notes = append(a.Notes, fmt.Sprintf(format, alarm.Abbreviate(ids)))
-		}
+	if len(unchecked) > 0 {
+		a.Notes = append(a.Notes, "The pool has machines without a health check: "+alarm.Abbreviate(unchecked)+
+			". They count as healthy even if their port is wrong.")
 	}
-	const remedy = " To keep these out, give them their own app name."
-	note(labelledOtherwise, "The pool has machines that claim only other routes: %s. "+
-		"They serve this one because they name its host, or because no machine of their region does."+remedy)
-	note(unlabelled, "The pool has machines that claim no route: %s. They serve all routes of their app."+remedy)
-	note(unchecked, "The pool has machines without a health check: %s. They count as healthy even if their port is wrong.")
 	a.Notes = append(a.Notes, LimitsNote)
 }
 
 // LimitsNote is the last note of every URL that leads to an app.
 const LimitsNote = "This answer does not cover certificates, settings files, your own sites, or whether the proxy runs. " +
 	"If HTTPS fails, look at the directory proxy.certificates and the proxy's log."
-
-// isClaimedBy reports whether a label includes the URL.
-func (a *URLAnswer) isClaimedBy(text string) bool {
-	label, err := route.ParseLabel(text)
-	if err != nil {
-		return false
-	}
-	_, found := route.NewTable("", []route.Route{{Pattern: label.Pattern}}, nil).Match(a.Host, a.Route.Path+"/")
-	return found
-}

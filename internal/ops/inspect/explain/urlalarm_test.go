@@ -51,7 +51,7 @@ func TestAURLHasTheAlarmsOfItsEdgesAndLabels(t *testing.T) {
 func TestAURLNamesTheDoubtfulMachinesOfItsPool(t *testing.T) {
 	a := shopAnswer()
 	a.findNotes()
-	for _, want := range []string{"only other routes: staging.", "no route: bare.", "health check: m1.", "not cover certificates"} {
+	for _, want := range []string{"health check: m1.", "not cover certificates"} {
 		if !strings.Contains(strings.Join(a.Notes, " "), want) {
 			t.Errorf("got %q, want %q", a.Notes, want)
 		}
