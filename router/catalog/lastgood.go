@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
 // LastGood is the name of the last-good file in Config.Dir.
@@ -40,7 +41,7 @@ func newFiles(cfg Config, m *metrics, beforeLastGood func()) *files {
 		beforeLastGood()
 		return f.write(LastGood, data)
 	}}
-	f.routes = f.changeWriter(routesFile)
+	f.routes = f.changeWriter(core.RoutesFile)
 	f.marks = f.changeWriter(marksFile)
 	return f
 }

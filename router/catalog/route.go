@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
-
-// routesFile is the name of the file in Config.Dir that says which app has each route.
-const routesFile = "routes.json"
 
 // Route leads a host name and a path prefix to one service of an app.
 type Route struct {
@@ -82,6 +80,6 @@ func (c *Client) openRoutes() {
 	c.core.Domains, _ = c.cfg.domains() // they are validated
 	if c.cfg.Routes {
 		load := func(data []byte) error { return c.core.Routes.Load(data, c.cfg.Fleet) }
-		c.files.read(routesFile, load, slog.LevelError, "cannot use the history of routes: deciding them anew")
+		c.files.read(core.RoutesFile, load, slog.LevelError, "cannot use the history of routes: deciding them anew")
 	}
 }

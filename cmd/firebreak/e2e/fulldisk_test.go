@@ -67,6 +67,7 @@ func startWebProxy(t *testing.T, f *harness.Fleet) *webProxy {
 	templates, stop, err := realproxy.StartBeside(t.Context(), edge.Dir, nil, map[realproxy.Kind]string{realproxy.Nginx: address})
 	harness.Check(t, err)
 	t.Cleanup(stop)
+	edge.ListApps(t, "*")
 	edge.AddTemplates(t, templates...)
 	t.Cleanup(edge.KillAll) // before nginx stops
 	edge.Start(t, "edge")

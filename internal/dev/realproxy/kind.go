@@ -93,6 +93,11 @@ func (s *setup) write(name, text string) string {
 	return path
 }
 
+// ForAllApps returns an example without its list of public apps, because the apps of a trial are not known in advance.
+func ForAllApps(example string) string {
+	return strings.NewReplacer(proxyconfig.AllAppsGuard+"\n", "", "(web|api)", "([^.]+)", "public[app] and ", "").Replace(example)
+}
+
 // example returns an example in which each text of some pairs is replaced by the next.
 func (s *setup) example(name string, pairs ...string) string {
 	text, _ := proxyconfig.Text(name)
@@ -100,6 +105,9 @@ func (s *setup) example(name string, pairs ...string) string {
 		if !strings.Contains(text, pairs[i]) {
 			s.err = errors.Join(s.err, fmt.Errorf("example configuration %s does not contain %q", name, pairs[i]))
 		}
+	}
+	if !s.cfg.OnlyNamedApps {
+		text = ForAllApps(text)
 	}
 	return strings.NewReplacer(pairs...).Replace(text)
 }

@@ -46,6 +46,8 @@ type Config struct {
 	DNS      string             // host:port of the edge's name server; empty picks a free one
 	Change   func(*config.Edge) // changes the edge's configuration; nil for no change
 
+	OnlyNamedApps bool // the examples keep their lists of public apps: see ForAllApps
+
 	// Routes is the edge's table [proxy]. With a Kind, that proxy serves routes, and Proxies is ignored.
 	// Start picks the public addresses and the directories that are empty.
 	Routes      config.Proxy

@@ -45,7 +45,7 @@ func sample(role Role) File {
 		f.Failover = &[]string{"ord", "ams"}
 		f.PrivateNetworks = []string{"2001:db8:100::/48"}
 		f.ProbeMachines = new(true)
-		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"*"}
+		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"web"}
 		f.DNS.Listen, f.XDS.Listen = "127.0.0.1:7753", "127.0.0.1:7701"
 		f.Metrics = Metrics{Listen: "0.0.0.0:7703", Advertise: "203.0.113.21:7703"}
 		f.Proxy = Proxy{

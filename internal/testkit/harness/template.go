@@ -2,10 +2,17 @@ package harness
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
+
+// ListApps sets the key apps in the edge's file, which [Host.Prepare] has written.
+func (h *Host) ListApps(t testing.TB, apps ...string) {
+	t.Helper()
+	h.Write(t, "edge.toml", "apps = ['"+strings.Join(apps, "', '")+"']\n"+h.Read("edge.toml"))
+}
 
 // AddTemplates appends templates to the edge's file, which [Host.Prepare] has written. Only From, To,
 // Check and Reload are used.

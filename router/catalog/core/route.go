@@ -14,8 +14,9 @@ type Routes struct {
 	table     *route.Table
 	claims    map[string]appClaims // only of apps that have some
 	decisions []route.Decision
-	started   bool // every region has had the time to answer this process
-	loaded    bool // Load has read a history
+	started   bool   // every region has had the time to answer this process
+	loaded    bool   // Load has read a history
+	savedBy   string // see SavedBy
 
 	outdated       bool      // claims, decisions or started have changed since the table was decided
 	regionsVersion uint32    // of the Core, at that time

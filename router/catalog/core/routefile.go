@@ -9,11 +9,16 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
+// RoutesFile is the name of the file in a catalog's directory that says which app has each route.
+const RoutesFile = "routes.json"
+
 // routeFile is the history of an edge's routes, as JSON.
 type routeFile struct {
+	Release   string           `json:"release"` // that has written it; empty for 0.6 and earlier
 	Fleet     string           `json:"fleet"`
 	Home      string           `json:"home"`
 	Routes    []route.Route    `json:"routes"`
@@ -27,7 +32,10 @@ type routeFile struct {
 func (r *Routes) Encode(fleetName string) []byte {
 	if r.c.KeepRoutes && r.encoded == nil {
 		// Only a time beyond the year 9999 can fail, and then nothing is saved.
-		r.encoded, _ = json.Marshal(routeFile{Fleet: fleetName, Home: r.c.Place.Home, Routes: r.table.All(), Decisions: r.decisions, HomeApps: r.c.Scope.savedHomeApps()})
+		r.encoded, _ = json.Marshal(routeFile{
+			Release: release.Number, Fleet: fleetName, Home: r.c.Place.Home, Routes: r.table.All(), Decisions: r.decisions,
+			HomeApps: r.c.Scope.savedHomeApps(),
+		})
 	}
 	return r.encoded
 }
@@ -53,9 +61,13 @@ func (r *Routes) Load(data []byte, fleetName string) error {
 	r.c.Scope.homeApps = f.HomeApps
 	r.table = route.NewTable(f.Home, f.Routes, nil)
 	r.loaded = true
+	r.savedBy = f.Release
 	r.SetDecisions(f.Decisions)
 	return nil
 }
+
+// SavedBy returns the release that wrote the file that Load has read. It is empty for 0.6 and earlier.
+func (r *Routes) SavedBy() string { return r.savedBy }
 
 // dropListWithoutLabels forgets the loaded list of apps if the last-good file has no labels.
 // Proxies then wait for a router or node, instead of finding every route missing or vacant.

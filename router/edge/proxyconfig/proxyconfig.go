@@ -24,6 +24,9 @@ import (
 	"strings"
 )
 
+// AllAppsGuard is the action with which the example templates refuse the value "*" of the key apps.
+const AllAppsGuard = "{{$.RefuseAllApps -}}"
+
 //go:embed files
 var files embed.FS
 

@@ -34,8 +34,8 @@ across a restart.
 With --once, the command exits with 4 if current data from some region is
 missing, and with 5 if no process answers.`,
 		Example: `  firebreak template --example nginx > nginx.conf.tmpl
-  firebreak template nginx.conf.tmpl:- --once --home iad
-  firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
+  firebreak template nginx.conf.tmpl:- --once --home iad --apps web
+  firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t" --apps web`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if exampleName != "" {
 				return printExample(e.out, exampleName, args)

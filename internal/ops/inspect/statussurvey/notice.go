@@ -28,7 +28,7 @@ func (s Survey) Notices() []Notice {
 		if more := p.ExposedCount - len(p.Exposed); more > 0 {
 			names += fmt.Sprintf(" and %d more", more)
 		}
-		text := "the proxy gets apps that have no route, and the example configurations serve them as APP.anything: " + names +
+		text := "the proxy gets apps that have no route, and its configuration may serve them as APP.anything: " + names +
 			". To serve only routes, run the edge's join command with --proxy, and remove the old proxy configuration. " +
 			"Or list the public apps in the key 'apps' of edge.toml"
 		i := slices.IndexFunc(all, func(n Notice) bool { return n.Text == text })

@@ -18,8 +18,8 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
-// checkPaths returns the paths to other regions that the edge would refuse, whether or not it uses them at the
-// moment. It judges the machines that the edge has saved, so it needs no running process.
+// checkPaths returns the paths that the edge would end. It judges the machines and routes that the edge has saved,
+// so it needs no running process.
 func checkPaths(f *config.Edge) (notes []string, err error) {
 	source, err := identity.Load(f.TLS.Files())
 	if err != nil {
@@ -27,6 +27,9 @@ func checkPaths(f *config.Edge) (notes []string, err error) {
 	}
 	c := core.New(f.Locality)
 	c.Place = endpoint.Place{Home: cmp.Or(f.Home, source.Home().Region), Failover: f.FailoverList(), PrivateNetworks: f.Networks()}
+	if routes, err := os.ReadFile(filepath.Join(f.Data, core.RoutesFile)); err == nil {
+		c.KeepRoutes = c.Routes.Load(routes, f.Fleet) == nil // the edge decides its routes anew otherwise
+	}
 	saved, err := os.ReadFile(filepath.Join(f.Data, catalog.LastGood))
 	if err == nil {
 		_, err = c.Load(saved, f.Fleet, time.Now())
@@ -34,12 +37,21 @@ func checkPaths(f *config.Edge) (notes []string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return []string{fmt.Sprintf("the paths to other regions were not checked: %v", err)}, nil
 	}
-	c.Ready()
+	apps := c.Ready()
+	if c.KeepRoutes && c.Routes.SavedBy() == "" {
+		notes, err = checkHosts(c.Routes.Table(time.Now()), apps)
+		return notes, errors.Join(err, closedPaths(c, source.ID().Name))
+	}
+	return nil, closedPaths(c, source.ID().Name)
+}
+
+// closedPaths returns the paths to other regions that an edge would refuse, whether or not it uses them at the moment.
+func closedPaths(c *core.Core, edge string) error {
 	var report routerv1.EdgeReport
 	c.Describe(&report)
 	var errs []error
-	for _, w := range poolview.PathWarnings([]poolview.EdgePaths{{Edge: source.ID().Name, Home: c.Place.Home, Closed: poolview.ClosedPathsOf(&report)}}) {
+	for _, w := range poolview.PathWarnings([]poolview.EdgePaths{{Edge: edge, Home: c.Place.Home, Closed: poolview.ClosedPathsOf(&report)}}) {
 		errs = append(errs, errors.New("after the restart, "+w.Text()))
 	}
-	return nil, errors.Join(errs...)
+	return errors.Join(errs...)
 }

@@ -6,7 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
@@ -48,7 +50,9 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 			errs = append(errs, err)
 		case needs.Apps && len(f.Apps) == 0:
 			errs = append(errs,
-				fmt.Errorf(`%s calls the function 'apps', but the configuration key 'apps' is empty: list some apps, or "*" for all`, t.From))
+				fmt.Errorf(`%s calls the function 'apps', but the configuration key 'apps' is empty: name the apps, as in apps = ["web"]`, t.From))
+		case slices.Contains(f.Apps, fleet.AllApps) && template.RefusesAllApps(t.From):
+			errs = append(errs, fmt.Errorf("%s: %w", t.From, template.ErrAllApps))
 		case needs.DNS && f.DNS.Listen == "":
 			errs = append(errs, fmt.Errorf(`%s has Caddy find machines by DNS: set dns.listen = "127.0.0.1:7753"`, t.From))
 		case needs.Node && f.Socket == "":

@@ -20,7 +20,6 @@ type Plan struct {
 	Role                          config.Role
 	Fleet, Region, Name, Locality string
 	Home                          string // of an edge; may be empty
-	RoutesOnly                    bool   // the edge lists no apps
 	CertificateOnly               bool   // the edge serves nothing, and opens no port
 	Checkpoints                   string // of a region node; empty means a directory beside its data
 	Address                       Address
@@ -79,9 +78,6 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		if p.CertificateOnly {
 			t.line("certificate_only = true")
 			break
-		}
-		if !p.RoutesOnly {
-			t.line(`apps = ["*"]`)
 		}
 		if fleet.IsShortLived(p.Name) {
 			t.line("short_lived = true")

@@ -150,7 +150,7 @@ func (cfg Config) Plan(ctx context.Context) (p installation.Plan, f config.File,
 	t := cfg.Token
 	p = installation.Plan{
 		Role: t.Role, Fleet: t.Fleet, Region: t.Region, Name: cmp.Or(t.Name, cfg.Name), Locality: cfg.Locality,
-		Home: t.Home, Generation: "1-0000000000000001", Globals: t.Globals, Routers: t.Globals, RoutesOnly: cfg.Proxy.Any(),
+		Home: t.Home, Generation: "1-0000000000000001", Globals: t.Globals, Routers: t.Globals,
 		Checkpoints: cfg.Checkpoints, CertificateOnly: cfg.CertificateOnly,
 	}
 	if cfg.Checkpoints != "" && t.Role != config.RoleRegion {

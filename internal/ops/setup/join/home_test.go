@@ -47,7 +47,7 @@ func TestAnEdgeIsWarnedUntilItHasAHome(t *testing.T) {
 	_, err := join.Join(h.enter(), h.config(newToken(t, "--role", "edge", "--region", "ams")))
 	wantError(t, err, "for the home ams", "says iad")
 
-	h.edit("edge.toml", "\napps =", "\nfailover = ['odr']\napps =")
+	h.edit("edge.toml", "\nrouters =", "\nfailover = ['odr']\nrouters =")
 	h.systemctl("stop", config.RoleEdge)
 	h.systemctl("start", config.RoleEdge)
 	awaitStatus(t, "edge e1: the failover region odr")

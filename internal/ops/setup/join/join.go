@@ -171,9 +171,6 @@ func JoinAll(ctx context.Context, cfg Config) (results []Result, _ error) {
 		if r.Role == config.RoleRegion {
 			cfg.nodeWaits = !r.Ready && r.Run == ""
 		}
-		if r.Role == config.RoleEdge {
-			r.Warnings = append(r.Warnings, cfg.exposure()...)
-		}
 		results = append(results, r)
 	}
 	for _, warning := range cfg.Layout.KeyWarnings() {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -78,7 +77,7 @@ func (cfg Config) startWithProxy(ctx context.Context, e Enrolled) (Result, error
 	r.Proxy = &ProxyResult{
 		Kind: p.Kind, Unit: plan.Unit(), HTTP: p.HTTP, HTTPS: p.HTTPS, Private: p.Private, ACME: p.ACME, Certificates: p.Certificates,
 	}
-	r.Warnings = slices.Concat(r.Warnings, plan.Warnings, cfg.keysBesideRoot(), cfg.exposure())
+	r.Warnings = slices.Concat(r.Warnings, plan.Warnings, cfg.keysBesideRoot())
 	ctx, cancel := regardless(ctx)
 	defer cancel()
 	if err := plan.CheckRuns(ctx); err != nil {
@@ -118,21 +117,6 @@ func (cfg Config) keysBesideRoot() (warnings []string) {
 		warnings = append(warnings, asRoot+"the CA's key: before production, move "+key+" off this host")
 	}
 	return warnings
-}
-
-// exposure warns if this host's edge gives every app to its templates and to Envoy.
-func (cfg Config) exposure() []string {
-	f, _ := cfg.Layout.Load(config.RoleEdge) // the edge has just joined with it
-	edge, ok := f.(*config.Edge)
-	if !ok || !slices.Contains(edge.Apps, fleet.AllApps) {
-		return nil
-	}
-	remedy := "run 'firebreak join --proxy caddy' (or traefik, nginx, haproxy, envoy) instead of using them"
-	if edge.Proxy.Kind != "" {
-		remedy = "stop using them, remove the key apps from " + cfg.Layout.ConfigFile(config.RoleEdge) + ", and restart the edge"
-	}
-	return []string{`with apps = ["*"], the example configurations on port 8080 expose every app, databases included. ` +
-		"To serve only apps with a route, " + remedy}
 }
 
 // removeProxy undoes the wiring of an edge that has stopped.

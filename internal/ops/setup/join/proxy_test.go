@@ -79,15 +79,11 @@ func TestAnEdgeGetsItsProxyWithOrWithoutAToken(t *testing.T) {
 	}
 
 	warnings, err = joinWith(newToken(t, "--role", "edge", "--region", "iad"), "")
-	if err != nil || !strings.Contains(warnings, "expose every app") || strings.Contains(h.read("edge.toml"), "[proxy]") {
-		t.Fatal(warnings, err)
+	if file := h.read("edge.toml"); err != nil || strings.Contains(file, "apps =") || strings.Contains(file, "[proxy]") {
+		t.Fatal(warnings, err, file)
 	}
-	warnings, err = joinWith(token.Token{}, "nginx")
-	if err != nil || !strings.Contains(warnings, "remove the key apps") {
-		t.Fatal(warnings, err)
-	}
-	h.edit("edge.toml", `apps = ["*"]`, "")
-	if warnings, err = joinWith(token.Token{}, "nginx"); err != nil || strings.Contains(warnings, "expose") {
+	h.edit("edge.toml", "\nrouters =", "\napps = ['web']\nrouters =")
+	if warnings, err = joinWith(token.Token{}, "nginx"); err != nil || !strings.Contains(h.read("edge.toml"), "apps = ['web']") {
 		t.Fatal(warnings, err)
 	}
 	testASecondEdgeIsWarnedOfMissingSettings(t, h)

@@ -1,5 +1,5 @@
-# WARNING: this exposes every app in the key apps to anyone who reaches the port,
-# databases included. To serve only what has a route, use "firebreak join --proxy envoy".
+# This serves the apps web and api to anyone who reaches the port: name yours in the Lua code at
+# the end, and in the edge's key apps. To serve routes instead, use "firebreak join --proxy envoy".
 #
 # Envoy gets a cluster for each app from the xDS server of an edge: "web" for the service
 # http of the app web, and "web/admin" for its service admin. "web+blue" has only the machines
@@ -135,9 +135,11 @@ static_resources:
               "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
               default_source_code:
                 inline_string: |
+                  local public = {["web"] = true, ["api"] = true}
                   function envoy_on_request(request)
                     local headers = request:headers()
-                    headers:replace("x-app", headers:get(":authority"):lower():match("^[%w_-]*"))
+                    local app = headers:get(":authority"):lower():match("^[%w_-]*")
+                    headers:replace("x-app", public[app] and app or "not.public")
                   end
           - name: router
             typed_config:

@@ -111,6 +111,7 @@ func (s *server) deploy(app fleet.App) {
 // startEdge joins an edge that renders the endpoints of the apps web and api into files of their names.
 func (s *server) startEdge(token string) {
 	s.Prepare(s.w.t, token)
+	s.ListApps(s.w.t, "*")
 	for _, app := range []string{"web", "api"} {
 		from := s.Write(s.w.t, app+".tmpl", fmt.Sprintf("at {{range endpoints %q}}{{.Address}} {{end}}", app))
 		s.AddTemplates(s.w.t, config.Template{From: from, To: s.Path(app)})

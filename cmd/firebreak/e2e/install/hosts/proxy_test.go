@@ -39,7 +39,7 @@ func (s *site) tryProxy(kind string) {
 // addRoutesToExample sets up the edge of fra as the guide to edges does, and adds routes without a token.
 func (s *site) addRoutesToExample() {
 	s.joinEdge(s.fra.region)
-	find(s.t, s.paste(s.fra.Host, "firebreak join --proxy nginx --acme off 2>&1"), "(expose every app)")
+	s.paste(s.fra.Host, "firebreak join --proxy nginx --acme off")
 	s.routesAt(s.fra.region, s.wildcard.cert)
 	s.await(s.first, "curl -H 'Host: api.anything' http://"+s.fra.region.proxy(), "api iad/")
 }

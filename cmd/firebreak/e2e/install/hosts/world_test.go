@@ -176,7 +176,10 @@ func (w *world) joinWorkers(r *region) {
 func (w *world) joinEdge(r *region) {
 	run(w.t, r.edge, w.paste(w.first, w.manual.edgeToken, "iad", string(r.name)))
 	run(w.t, r.edge, "systemctl enable --now nginx")
-	run(w.t, r.edge, "cat >>/etc/firebreak/edge.toml <<'END'\n"+w.manual.edgeTemplate+"\nEND")
+	// The tests invent apps as they go, so the edge serves all, by its own copy of the example.
+	const shipped, own = "/usr/share/firebreak/nginx.conf.tmpl", "/etc/firebreak/nginx.conf.tmpl"
+	run(w.t, r.edge, "grep -v RefuseAllApps "+shipped+" >"+own+` && sed -i '1i apps = ["*"]' /etc/firebreak/edge.toml`)
+	run(w.t, r.edge, "cat >>/etc/firebreak/edge.toml <<'END'\n"+strings.Replace(w.manual.edgeTemplate, shipped, own, 1)+"\nEND")
 	w.paste(r.edge, w.manual.edgeAsRoot)
 }
 

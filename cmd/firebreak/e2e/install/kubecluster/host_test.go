@@ -82,6 +82,7 @@ func (w *world) addEdge(home string) *host {
 	templates, stop, err := realproxy.StartBeside(w.t.Context(), h.Dir, h.network.Prefix(), map[realproxy.Kind]string{realproxy.Nginx: proxyAddress})
 	harness.Check(w.t, err)
 	w.t.Cleanup(stop)
+	h.ListApps(w.t, "*")
 	h.AddTemplates(w.t, templates...)
 	w.t.Cleanup(h.KillAll) // before nginx stops
 	h.Start(w.t, "edge")

@@ -118,7 +118,7 @@ func aNodeWritesOnlyItsOwnValidRows(f *fleet) {
 	}
 	f.publish(f.thief, "last --app odd --address 192.0.2.99")
 	for _, proxy := range []string{"nginx", "haproxy"} {
-		if got := f.render(f.do("template --example", proxy), "192.0.2.99"); strings.Contains(got, "INJECTED") {
+		if got := f.render(f.do("template --example", proxy), "192.0.2.99", "--apps", "odd"); strings.Contains(got, "INJECTED") {
 			f.t.Errorf("%s gets:\n%s", proxy, got)
 		}
 	}

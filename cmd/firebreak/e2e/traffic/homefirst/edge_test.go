@@ -44,8 +44,7 @@ func (w *world) addEdges() {
 	}
 	w.control = w.joinEdge("b", "control", "")
 	// The control shares the processors with b's proxies, so it does not load thousands of apps too.
-	apps := fmt.Sprintf(`["web", "api", "job", "newcomer", %q, %q, %q]`, edgeApp, failoverApp, refusedApp)
-	w.control.Write(w.t, "edge.toml", strings.Replace(w.control.Read("edge.toml"), `["*"]`, apps, 1))
+	w.control.ListApps(w.t, "web", "api", "job", "newcomer", edgeApp, failoverApp, refusedApp)
 	w.startEdge(w.control, []realproxy.Kind{realproxy.Nginx, realproxy.Envoy}, config.Template{From: listing, To: w.control.Path("list")})
 	w.edge, w.fronts = w.addHomeProxies("1")
 	w.control.AwaitReady(w.t, "edge")
@@ -100,6 +99,9 @@ func (w *world) startEdge(e *edge, kinds []realproxy.Kind, more ...config.Templa
 		if !w.long { // while a region is dead, a new edge keeps an older file for 10 s
 			harness.Check(w.t, os.WriteFile(t.To, nil, 0o600))
 		}
+	}
+	if e != w.control {
+		e.ListApps(w.t, "*")
 	}
 	e.AddTemplates(w.t, append(templates, more...)...)
 	w.t.Cleanup(e.KillAll) // before its proxies stop

@@ -56,8 +56,7 @@ func newRoutedWorld(t *testing.T, long bool, kinds ...realproxy.Kind) *world {
 func (w *world) addRoutingEdge(region, name string, kind realproxy.Kind, keys string) *edge {
 	e := w.joinEdge(region, name, region)
 	routes := config.Proxy{Kind: string(kind), HTTP: "127.0.0.1:8080"}
-	text := strings.Replace(e.Read("edge.toml"), `apps = ["*"]`, "", 1)
-	e.Write(w.t, "edge.toml", text+fmt.Sprintf("\n[proxy]\nkind = %q\nhttp = %q\n%s", routes.Kind, routes.HTTP, keys))
+	e.Write(w.t, "edge.toml", e.Read("edge.toml")+fmt.Sprintf("\n[proxy]\nkind = %q\nhttp = %q\n%s", routes.Kind, routes.HTTP, keys))
 	dir := e.proxyDir()
 	harness.Check(w.t, os.MkdirAll(filepath.Join(dir, routes.Kind), 0o755))
 	templates, stop, err := realproxy.StartRoutesBeside(w.t.Context(), dir, e.network, routes)

@@ -78,6 +78,12 @@ func (h *oneHost) reload(signal string) string {
 	return fmt.Sprintf("PATH=%s sh %s %s %s", h.path("bin"), h.write("reload.sh", text), signal, h.path("pid"))
 }
 
+// example returns an example that serves all apps.
+func example(name string) string {
+	text, _ := proxyconfig.Text(name)
+	return realproxy.ForAllApps(text)
+}
+
 func (h *oneHost) startEdge(templates ...template.Spec) *edge.Edge {
 	e, err := edge.New(edge.Config{
 		Identity: h.Client, Routers: []string{h.Addr}, Apps: []string{"*"}, Templates: templates,

@@ -22,7 +22,6 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/edge"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
-	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
@@ -40,7 +39,7 @@ func newSharedHost(t *testing.T, name, ownSites string) *sharedHost {
 	h := &sharedHost{oneHost: newOneHost(t, kind), kind: kind}
 	h.own = h.freeAddress()
 	h.must(os.Mkdir(h.path("settings"), 0o700))
-	text, _ := proxyconfig.Text(name)
+	text := example(name)
 	h.spec.From = h.write("template", strings.NewReplacer(":8080", "LISTEN", "8080", "LISTEN", "user haproxy", "", "group haproxy", "").Replace(text))
 	if kind == realproxy.Nginx {
 		h.spec.To = h.write("output", "upstream app_blog { server 127.0.0.1:1 down; }")
@@ -149,13 +148,13 @@ func TestTemplatesForAllAppsSpeakTLSToAMachineThatAsksForIt(t *testing.T) {
 // Envoy also gets a route of the user's, from the path /own to the app web.
 func newWatchingHost(t *testing.T, kind realproxy.Kind) *oneHost {
 	h := newOneHost(t, kind)
-	text, _ := proxyconfig.Text("traefik")
+	text := example("traefik")
 	if kind == realproxy.Traefik {
 		h.startProxy("--entrypoints.web.address="+h.listen, "--providers.file.filename="+h.write("output.yaml", ""),
 			"--providers.providersThrottleDuration=200ms", "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false")
 	} else {
-		text, _ = proxyconfig.Text("envoy-clusters")
-		main, _ := proxyconfig.Text("envoy")
+		text = example("envoy-clusters")
+		main := example("envoy")
 		ip, port, _ := net.SplitHostPort(h.listen)
 		main = strings.NewReplacer(
 			"  ads_config:", "  # ads_config:", "0.0.0.0, port_value: 8080", ip+", port_value: "+port,

@@ -13,7 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/testapp"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
@@ -31,7 +30,7 @@ func (h *oneHost) deadMachine(region, id string, changes ...func(*regionv1.Machi
 func (h *oneHost) renderDeadApp(name string) (path string) {
 	h.Set("up", h.machine("a"))
 	h.Set("dead", h.deadMachine("iad", "a", routertest.Suspect), h.deadMachine("iad", "b", routertest.Suspect))
-	text, _ := proxyconfig.Text(name)
+	text := example(name)
 	text = strings.ReplaceAll(text, "listen 8080", "listen LISTEN") + "# end"
 	path = h.path("rendered.yml")
 	h.startEdge(template.Spec{From: h.write("template", text), To: path})

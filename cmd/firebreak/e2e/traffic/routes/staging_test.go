@@ -22,7 +22,7 @@ import (
 )
 
 // One Compose file runs twice at home, with two host names. Production also runs abroad, and its deploys
-// change its labels.
+// change its labels. A machine without a label serves no host, in either region.
 func (f *front) testStaging(t *testing.T) {
 	www, store, staging := "www."+f.domain, "store."+f.domain, "staging."+f.domain
 	start := func(region fleet.Region, name string, hosts ...string) *regionv1.Machine {
@@ -52,7 +52,9 @@ func (f *front) testStaging(t *testing.T) {
 	})
 
 	start(home, "staging", staging)
-	start(abroad, "abroad", www)
+	start(home, "unlabelled")
+	start(abroad, "unlabelled-abroad")
+	far := start(abroad, "abroad", www)
 	f.awaitAnswers(t, allowed, answers{www: "first", staging: "staging"})
 	if f.kind == realproxy.Nginx { // one edge is enough
 		harness.AwaitCommands(t, "explain leaves staging out", func() error {
@@ -72,6 +74,13 @@ func (f *front) testStaging(t *testing.T) {
 	second.Health = regionv1.HealthStatus_HEALTH_STATUS_FAILING
 	f.world.publish(t, home, second)
 	f.awaitAnswers(t, allowed, answers{www: "abroad", store: "third", staging: "staging"})
+
+	// A region that runs only a preview is no backup, so the failing machine is the last resort.
+	start(abroad, "preview", "preview."+f.domain)
+	f.http.await(t, request{host: "preview." + f.domain}, "preview")
+	_, err = f.world.node(abroad).Withdraw(t.Context(), &regionv1.WithdrawRequest{Ids: []string{far.Id}})
+	harness.Check(t, err)
+	f.awaitAnswers(t, allowed, answers{www: "second", store: "third", staging: "staging"})
 }
 
 // answers has outcomes by host, separated by spaces.

@@ -46,6 +46,7 @@ func (w *world) startEdge() {
 	harness.Check(w.t, err)
 	w.t.Cleanup(stop)
 	w.proxyFile = templates[0].To
+	edge.ListApps(w.t, "*")
 	edge.AddTemplates(w.t, templates...)
 	w.t.Cleanup(edge.KillAll) // before nginx stops
 	edge.Start(w.t, "edge")
