@@ -130,22 +130,21 @@ type Addresses struct{ DNS, XDS, Admin, Metrics string }
 // Edge is one edge process. Safe for concurrent use.
 type Edge struct {
 	// Set by New, then constant.
-	cfg        Config
-	routes     bool // the catalog keeps routes
-	catalog    *catalog.Client
-	facts      *facts.Monitor
-	templates  *template.Renderer
-	https      *certwatch.Watcher
-	pools      *poolstream.Server
-	checkers   *progress.Checkers
-	dns        *nameserver.Server // nil for none, as are the next five
-	resolver   *nameserver.Server
-	xds        *xds.Server
-	poolSocket *poolstream.Socket
-	admin      *adminport.Server
-	metrics    *httpd.Server
-	peers      *acmerelay.Peers // nil unless Caddy passes challenges on
-	node       io.Closer        // the connection to the region node; nil for none
+	cfg       Config
+	routes    bool // the catalog keeps routes
+	catalog   *catalog.Client
+	facts     *facts.Monitor
+	templates *template.Renderer
+	https     *certwatch.Watcher
+	pools     *poolstream.Server
+	checkers  *progress.Checkers
+	dns       *nameserver.Server // nil for none, as are the next four
+	resolver  *nameserver.Server
+	xds       *xds.Server
+	admin     *adminport.Server
+	metrics   *httpd.Server
+	peers     *acmerelay.Peers // nil unless Caddy passes challenges on
+	node      io.Closer        // the connection to the region node; nil for none
 
 	lag      proxyLag
 	absence  proxyAbsence
@@ -276,13 +275,17 @@ func (e *Edge) openDNS() (_ io.Closer, err error) {
 }
 
 func (e *Edge) openXDS() (_ io.Closer, err error) {
-	if e.cfg.XDS == "" {
+	if !e.cfg.servesStreams() {
 		return nil, nil
+	}
+	var listeners string
+	if e.cfg.Proxy.Kind == "envoy" {
+		listeners = template.ListenersFile(e.cfg.Templates)
 	}
 	e.xds, err = xds.Open(xds.Config{
 		Checkers: e.checkers, Also: e.pools.Register, Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial,
 		Proxy: e.cfg.Proxy, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
-		CertificateCopies: template.CertificateCopies(e.cfg.Templates),
+		CertificateCopies: template.CertificateCopies(e.cfg.Templates), ListenersFile: listeners, PoolSocket: e.cfg.Pools.Socket,
 	})
 	return e.xds, err
 }
@@ -336,9 +339,6 @@ func (e *Edge) Run(ctx context.Context) error {
 	}
 	if e.xds != nil {
 		start(e.xds.Run)
-	}
-	if e.poolSocket != nil {
-		start(e.poolSocket.Run)
 	}
 	g.Go(func() error { return e.lag.run(ctx, e.alive) })
 	g.Go(func() error { return e.absence.run(ctx, e.absenceFinder()) })

@@ -22,7 +22,7 @@ func (c Config) servesStreams() bool { return c.XDS != "" || c.Pools.Socket != "
 // servesRoutes reports whether the edge keeps all routes for a proxy.
 func (c Config) servesRoutes() bool { return c.Proxy.Kind != "" || c.Pools.Routes }
 
-func (e *Edge) openPools() (_ io.Closer, err error) {
+func (e *Edge) openPools() (io.Closer, error) {
 	var byTemplates int
 	if template.ReachesProxy(e.cfg.Templates) {
 		byTemplates = 1
@@ -31,11 +31,7 @@ func (e *Edge) openPools() (_ io.Closer, err error) {
 	e.pools = poolstream.New(poolstream.Config{
 		Catalog: e.catalog, Routes: e.routes, Checkers: e.checkers, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
 	})
-	if e.cfg.Pools.Socket == "" {
-		return nil, nil
-	}
-	e.poolSocket, err = e.pools.OpenSocket(e.cfg.Pools.Socket)
-	return e.poolSocket, err
+	return nil, nil
 }
 
 // poolsLoaded returns nil if the clients of WatchPools have what the catalog shows.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 var envoySettings = Settings{
@@ -32,7 +33,7 @@ func (s *setup) envoyRoutes() {
 	socket := strings.NewReplacer(":", ", port_value: ").Replace
 	listeners := s.write("listeners.yaml", "resources: []\n")
 	bootstrap := s.example("envoy-bootstrap",
-		socket("127.0.0.1:7701"), socket(s.XDS),
+		"/etc/envoy/firebreak.sock", strconv.Quote(proxyconfig.EnvoySocket(listeners)),
 		"/etc/envoy/firebreak-listeners.yaml", strconv.Quote(listeners))
 	bootstrap += fmt.Sprintf(ownListener, socket(s.OwnListener))
 	s.args = []string{

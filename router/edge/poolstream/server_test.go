@@ -2,10 +2,12 @@ package poolstream_test
 
 import (
 	"fmt"
+	"net"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -36,11 +38,14 @@ func start(t *testing.T, r *routertest.Router, cfg catalog.Config) *edge {
 	c, _ := r.Catalog(cfg)
 	e := &edge{Server: poolstream.New(poolstream.Config{Catalog: c, Routes: cfg.Routes}), t: t, catalog: c}
 	path := filepath.Join(shortdir.New(t), "pools.sock")
-	socket, err := e.OpenSocket(path)
+	lis, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	routertest.Run(t, socket.Run)
+	srv := grpc.NewServer(grpc.WaitForHandlers(true))
+	e.Register(srv)
+	go func() { _ = srv.Serve(lis) }()
+	t.Cleanup(srv.Stop)
 	e.target = "unix:" + path
 	return e
 }

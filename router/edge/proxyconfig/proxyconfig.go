@@ -21,6 +21,7 @@ package proxyconfig
 import (
 	"embed"
 	"io/fs"
+	"path/filepath"
 	"strings"
 )
 
@@ -51,4 +52,9 @@ func Text(name string) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// EnvoySocket returns where an edge serves xDS to the Envoy that has its listeners from a file.
+func EnvoySocket(listeners string) string {
+	return filepath.Join(filepath.Dir(listeners), "firebreak.sock")
 }

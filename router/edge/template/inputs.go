@@ -97,6 +97,7 @@ func load(from string, functions template.FuncMap) (*template.Template, error) {
 
 // Needs says what a template needs.
 type Needs struct {
+	Proxy   bool // it reads the table [proxy]
 	Catalog bool // it calls apps, endpoints, services or kubernetesServices, or needs Routes
 	Routes  bool // it calls sites, routes, pools, privateApps or privateSites
 	Apps    bool // it calls apps
@@ -124,7 +125,7 @@ func Inspect(from string) (Needs, error) {
 	routes := calls("caddy", "traefik", "sites", "routes", "pools", "privateApps", "privateSites")
 	return Needs{
 		Catalog: routes || calls("apps", "endpoints", "services", "kubernetesServices"), Routes: routes, Apps: calls("apps"), Node: calls("sql"),
-		DNS: calls("caddy"), Warnings: survey(t).warnings,
+		DNS: calls("caddy"), Proxy: calls("proxy"), Warnings: survey(t).warnings,
 	}, nil
 }
 
@@ -134,6 +135,16 @@ func NeedRoutes(templates []Spec) bool {
 		needs, _ := Inspect(t.From)
 		return needs.Routes
 	})
+}
+
+// ListenersFile returns the output of the first template that reads the table [proxy], or "" for none.
+func ListenersFile(templates []Spec) string {
+	for _, t := range templates {
+		if needs, _ := Inspect(t.From); needs.Proxy {
+			return t.To
+		}
+	}
+	return ""
 }
 
 // concerns reports whether a change of an app may change the text.

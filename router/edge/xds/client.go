@@ -43,6 +43,7 @@ type client struct {
 	server       *Server
 	stream       stream
 	standardType string
+	trusted      bool // it has called the socket for Envoy, so it gets the settings of routes
 
 	alarms atomic.Pointer[alarm.Findings]
 	done   progress.Mark        // how far it has replied to the changes of the catalog
@@ -272,7 +273,7 @@ func (c *client) updateAlarms() {
 			alarms.Raise(alarm.XDSRefused, alarm.Args{"client": name, "resources": t.plural, "names": sub.refusedNames(), "detail": sub.reason})
 		}
 	}
-	if c.routes != nil {
+	if c.routes != nil && len(c.routes.rds.hashes) > 0 {
 		alarms = append(alarms, c.routes.alarms...)
 		if err := c.routes.refusal; err != nil {
 			alarms.Raise(alarm.XDSRefused, alarm.Args{"client": name, "resources": routesPlural, "names": "this edge", "detail": err.Error()})

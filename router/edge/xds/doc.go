@@ -46,6 +46,9 @@
 // leaves after them. Settings that Envoy refuses close only their own routes. Listeners and certificates
 // come from the template envoy-routes, so this server never sends a private key.
 //
+// Settings may hold secrets, so they go only to clients of the unix socket beside Config.ListenersFile. For
+// any other client, a route with settings answers 503.
+//
 // # As a canary
 //
 // An edge's check ends after every client has replied, or after 2 s. It reports a failure

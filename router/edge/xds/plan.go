@@ -82,6 +82,16 @@ func (p *plan) addSettings(path, text string, before *trial) {
 	}
 }
 
+// withholdSettings closes the routes that have settings.
+func (p *plan) withholdSettings() {
+	p.untried = nil
+	for text, t := range p.settings {
+		if text != "" {
+			*t = trial{path: t.path, err: errNeedsSocket}
+		}
+	}
+}
+
 // publicSites returns the sites, in which the routes with unusable settings are closed.
 func (p *plan) publicSites(https string) (sites []envoyroute.Site) {
 	for _, s := range p.sites {

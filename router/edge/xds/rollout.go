@@ -26,6 +26,7 @@ import (
 type rollout struct {
 	server        *Server
 	subscriptions map[string]*subscription // the client's
+	trusted       bool                     // as for the client
 	rds           rds
 
 	private map[string]backend.Pool // by app; nil before the first plan
@@ -46,7 +47,7 @@ type rollout struct {
 
 func newRollout(c *client) *rollout {
 	return &rollout{
-		server: c.server, subscriptions: c.subscriptions, accepted: &plan{}, next: &plan{},
+		server: c.server, subscriptions: c.subscriptions, trusted: c.trusted, accepted: &plan{}, next: &plan{},
 		rds: rds{stream: c.stream, counter: c.server.metrics.responses.WithLabelValues(routesPlural)},
 	}
 }
@@ -105,6 +106,9 @@ func (r *rollout) begin(cursor catalog.Cursor) {
 		passed = nil // a file to which settings refer may have gone
 	}
 	next := newPlan(table, files, r.private, passed)
+	if !r.trusted {
+		next.withholdSettings()
+	}
 	if r.hasOldRoutes {
 		next.addClustersWithoutHosts()
 	}
@@ -124,12 +128,21 @@ func (r *rollout) isReady() bool {
 	clusters := r.subscriptions[clusterType]
 	hadVersion := r.rds.hadVersion || clusters != nil && clusters.hadVersion
 	r.waitsFor = backend.Ready(cfg.Catalog, hadVersion && !cfg.Partial, catalog.AllApps)
+	if hadVersion && r.awaitsSocket() {
+		r.waitsFor = errNeedsSocket
+	}
 	if r.waitsFor == nil {
 		r.hasOldRoutes = hadVersion
 		r.private = map[string]backend.Pool{}
 		r.updatePrivate(nil, true)
 	}
 	return r.waitsFor == nil
+}
+
+// awaitsSocket reports whether the client may be the edge's own Envoy, which has yet to move to the socket. It is
+// better off with the routes that it has than with new ones, in which those with settings would be closed.
+func (r *rollout) awaitsSocket() bool {
+	return !r.server.socketUsed.Load() && len(r.server.directories.last.Load().settings.Patterns()) > 0
 }
 
 // replace sets r.accepted or r.next, and marks the apps whose clusters change by that.

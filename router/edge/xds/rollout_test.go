@@ -12,6 +12,7 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -56,7 +57,7 @@ func startRoutes(t *testing.T, r *routertest.Router, settings string) (f *fixtur
 	f = &fixture{t: t}
 	f.catalog, _ = r.Catalog(catalog.Config{AllApps: true, Routes: true})
 	routertest.Eventually(t, 2, func() int { return len(f.catalog.Routes().All()) })
-	return serve(f, xds.Config{Proxy: backend.Proxy{Kind: "envoy", Settings: filepath.Dir(path)}}), path
+	return serve(f, xds.Config{ListenersFile: shortdir.New(t) + "/listeners.yaml", Proxy: backend.Proxy{Kind: "envoy", Settings: filepath.Dir(path)}}), path
 }
 
 func TestAClusterComesBeforeItsRoutesAndGoesAfterThem(t *testing.T) {

@@ -37,7 +37,7 @@ func (d *directories) read() *userFiles {
 	return &userFiles{d.certificates.Read(time.Now()), d.settings.Read(), make(chan struct{})}
 }
 
-func (d *directories) run(ctx context.Context) {
+func (d *directories) run(ctx context.Context) error {
 	for backoff.Wait(ctx, beat.Until(time.Second)) == nil {
 		last := d.last.Load()
 		if next := d.read(); next.certificates != last.certificates || next.settings != last.settings {
@@ -45,4 +45,5 @@ func (d *directories) run(ctx context.Context) {
 			close(last.replaced)
 		}
 	}
+	return nil
 }

@@ -3,18 +3,20 @@ package xds
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/net/netutil"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/keepalive"
@@ -32,7 +34,7 @@ const maxStreams = 4096
 
 // Config configures a Server.
 type Config struct {
-	Listen  string                // host:port; the server has no TLS and authenticates nobody
+	Listen  string                // host:port, or empty for none; the server has no TLS and authenticates nobody
 	Apps    backend.Apps          // that a client gets if it asks for all clusters
 	Partial bool                  // the first list of clusters does not wait until every region is covered
 	Limits  Limits                // of each cluster, in each client
@@ -41,10 +43,12 @@ type Config struct {
 	Logger  *slog.Logger          // nil discards
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
 
+	PoolSocket        string   // path of a unix socket that the process's user and group may use; empty for none
+	ListenersFile     string   // has Envoy's listeners; its group may use the socket beside it; empty for none
 	CertificateCopies []string // the directories in which templates keep the certificates in use
 
 	Checkers *progress.Checkers          // counts the clients; may be nil
-	Also     func(grpc.ServiceRegistrar) // registers another service on the listener; may be nil
+	Also     func(grpc.ServiceRegistrar) // registers another service on the listeners; may be nil
 }
 
 // Limits are the circuit breakers of a cluster: a client fails the requests beyond them. Zero
@@ -60,42 +64,37 @@ const defaultLimit = 100_000
 type Server struct {
 	// Set by Open, then constant.
 	cfg         Config
-	listener    net.Listener
+	listeners   []net.Listener
+	addr        string // of the one for TCP
+	socket      string // path of the one for Envoy
 	metrics     *metrics
 	directories *directories // nil if it serves no routes
+
+	socketUsed atomic.Bool // Envoy has called its socket
 
 	mu      sync.Mutex // guards clients
 	clients map[*client]struct{}
 }
 
-// Open opens the listener. Run serves and closes it; Close closes one that is not run.
+// Open opens the listeners. Run serves and closes them; Close closes those that are not run.
 func Open(cfg Config) (*Server, error) {
-	lis, err := net.Listen("tcp", cfg.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("listen for xDS: %w", err)
-	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	s := &Server{cfg: cfg, listener: netutil.LimitListener(lis, maxStreams), metrics: newMetrics(cfg.Metrics), clients: map[*client]struct{}{}}
+	s := &Server{cfg: cfg, clients: map[*client]struct{}{}}
+	if err := s.listen(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	s.metrics = newMetrics(cfg.Metrics)
 	if cfg.Proxy.Kind == "envoy" {
 		s.directories = readDirectories(cfg.Proxy, cfg.CertificateCopies)
 	}
 	return s, nil
 }
 
-// Addr returns host:port of the listener.
-func (s *Server) Addr() string { return s.listener.Addr().String() }
-
-// Close closes the listener.
-func (s *Server) Close() error { return s.listener.Close() }
-
 // Run serves until ctx ends. It returns nil then; the clients keep what they have.
 func (s *Server) Run(ctx context.Context) error {
-	var polling sync.WaitGroup
-	defer polling.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	g, running := errgroup.WithContext(ctx)
 	if s.directories != nil {
-		polling.Go(func() { s.directories.run(ctx) })
+		g.Go(func() error { return s.directories.run(running) })
 	}
 	srv := grpc.NewServer(
 		grpc.WaitForHandlers(true),
@@ -106,9 +105,12 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.cfg.Also != nil {
 		s.cfg.Also(srv)
 	}
-	defer srv.Stop()
-	defer context.AfterFunc(ctx, srv.Stop)()
-	if err := srv.Serve(s.listener); err != nil && ctx.Err() == nil {
+	for _, lis := range s.listeners {
+		g.Go(func() error { return srv.Serve(lis) })
+	}
+	<-running.Done()
+	srv.Stop()
+	if err := g.Wait(); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("serve xDS: %w", err)
 	}
 	return nil
@@ -159,6 +161,8 @@ func (service) DeltaEndpoints(endpointservice.EndpointDiscoveryService_DeltaEndp
 // serve serves one stream. standardType is the type of requests that name none.
 func (s *Server) serve(stream stream, standardType string) error {
 	c := &client{server: s, stream: stream, standardType: standardType, subscriptions: map[string]*subscription{}}
+	c.trusted = s.isAtSocket(stream.Context())
+	s.socketUsed.CompareAndSwap(false, c.trusted)
 	s.mu.Lock()
 	full := len(s.clients) >= maxStreams
 	if !full {

@@ -26,6 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 	"github.com/firebreak-dev/firebreak/router/edge/xds"
 )
 
@@ -71,13 +72,21 @@ func serve(f *fixture, cfg xds.Config) *fixture {
 		t.Fatal(err)
 	}
 	routertest.Run(t, f.server.Run)
-	conn, err := grpc.NewClient(f.server.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
+	f.dial(f.server.Addr())
+	if cfg.ListenersFile != "" {
+		f.dial("unix:" + proxyconfig.EnvoySocket(cfg.ListenersFile))
 	}
-	t.Cleanup(func() { conn.Close() })
-	f.ads = discoveryv3.NewAggregatedDiscoveryServiceClient(conn)
 	return f
+}
+
+// dial makes the next clients call an address.
+func (f *fixture) dial(target string) {
+	conn, err := grpc.NewClient(target, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { conn.Close() })
+	f.ads = discoveryv3.NewAggregatedDiscoveryServiceClient(conn)
 }
 
 type client struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os/exec"
 
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/proxywiring"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -25,6 +26,14 @@ func checkRestart(ctx context.Context, f *config.Edge) (notes []string, err erro
 	if isOwnHost(f) && template.NeedRoutes(specs) {
 		directories := backend.Proxy{Certificates: f.Proxy.Certificates, Settings: f.Proxy.Settings}
 		errs = append(errs, template.CheckRestart(directories, specs))
+	}
+	if f.Proxy.Kind == "envoy" {
+		more, err := checkEnvoy(template.ListenersFile(specs), f.Proxy.Settings)
+		notes = append(notes, more...)
+		errs = append(errs, err)
+	}
+	if err := proxywiring.CheckPrivateIP(installation.Layout{}); err != nil && f.Proxy.Private != "" {
+		notes = append(notes, err.Error())
 	}
 	if isOwnHost(f) && !f.CertificateOnly {
 		unchecked, err := checkPaths(f)

@@ -3,7 +3,6 @@ package proxywiring
 import (
 	"context"
 	"fmt"
-	"net"
 	"regexp"
 	"strings"
 
@@ -112,16 +111,10 @@ func (p *Plan) prepareHAProxy(ctx context.Context) error {
 }
 
 func (p *Plan) prepareEnvoy(context.Context) error {
-	ip, port, err := net.SplitHostPort(p.Edge.XDS.Listen)
-	if err != nil {
+	if p.Edge.XDS.Listen == "" {
 		return fmt.Errorf("envoy learns routes by xDS: set xds.listen = \"127.0.0.1:7701\" in %s", p.layout.ConfigFile(config.RoleEdge))
 	}
-	if ip == "localhost" {
-		ip = "127.0.0.1"
-	}
-	text, _ := proxyconfig.Text("envoy-bootstrap")
-	p.files[p.kind.static] = strings.ReplaceAll(text,
-		"address: 127.0.0.1, port_value: 7701", fmt.Sprintf("address: %q, port_value: %s", ip, port))
+	p.files[p.kind.static], _ = proxyconfig.Text("envoy-bootstrap")
 	p.addUnit("exec", "-c "+p.kind.static+" --disable-hot-restart --log-level warn")
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 func TestWiringIsRepeatableAndCanBeUndone(t *testing.T) {
@@ -206,10 +207,9 @@ func TestTheUsersOwnTraefikGetsAWarningIfItCutsUploads(t *testing.T) {
 func TestAnEditedFileStaysAndItsProxyCanStart(t *testing.T) {
 	h := newHost(t, "envoy")
 	k := kinds["envoy"]
-	h.write("/edge.toml", strings.Replace(h.read("/edge.toml"), ":7701", ":7711", 1))
 	h.wire(Options{Kind: "envoy"})
 	edited := h.read(k.static) + "# mine\n"
-	if !strings.Contains(edited, "7711") || !strings.Contains(edited, k.output) {
+	if !strings.Contains(edited, proxyconfig.EnvoySocket(k.output)) || !strings.Contains(edited, k.output) {
 		t.Errorf("Envoy does not find the edge:\n%s", edited)
 	}
 	h.write(k.static, edited)

@@ -1,5 +1,6 @@
 # Envoy serves the routes of an edge with proxy.kind = "envoy". Its listeners come from the file that
-# the template envoy-routes writes. Routes, clusters and machines come by xDS.
+# the template envoy-routes writes. Routes, clusters and machines come by xDS, from the socket
+# that the edge opens beside that file. The socket gets the file's group, so make that Envoy's.
 #
 # Add your own listeners and clusters to static_resources. Such a listener serves all routes, with
 # their settings, if its HTTP connection manager has:
@@ -37,4 +38,4 @@ static_resources:
       cluster_name: firebreak.xds
       endpoints:
       - lb_endpoints:
-        - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 7701}}}
+        - endpoint: {address: {pipe: {path: /etc/envoy/firebreak.sock}}}

@@ -29,6 +29,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 )
 
 // The domains. Each has all routes of the table.
@@ -56,7 +57,7 @@ func (w *world) startFront(t *testing.T, kind realproxy.Kind, changes ...func(*r
 		need.Missing(t, "%v", err)
 	}
 	f := &front{world: w, kind: kind, domain: string(kind) + ".test"}
-	dir := t.TempDir()
+	dir := shortdir.New(t) // it gets a socket for Envoy
 	port := freePort(t)
 	routes := config.Proxy{
 		Kind: string(kind), HTTP: port, Private: loopback.Host() + port,
