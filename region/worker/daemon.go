@@ -28,9 +28,7 @@ type Config struct {
 	Sources []Source                     // at least one, with different names
 	Address string                       // this host's IP address, for Local sources; empty means the node's
 
-	// StrictNames leaves out each machine whose app name AppName would change, or that has two services
-	// of the same name. A Problem says why. Set it if tenants choose the names: otherwise the apps
-	// "acme/web-api" and "acme-web/api" on two hosts become one, and get each other's requests.
+	// StrictNames has no effect: the daemon always leaves out a machine with an invalid name.
 	StrictNames bool
 
 	// Problems returns further problems of the host, which the daemon reports with its own. Call [Daemon.Changed]
@@ -119,7 +117,6 @@ func (d *Daemon) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.listen(ctx, d.events, d.cfg) })
 	g.Go(func() error { return d.loop.run(ctx, n) })
-	g.Go(func() error { return d.loop.names.run(ctx, n) })
 	for _, f := range d.feeds {
 		g.Go(func() error { return f.run(ctx) })
 	}

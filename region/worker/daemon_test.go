@@ -99,7 +99,8 @@ func TestMachineStartsUntilItIsHealthyOnce(t *testing.T) {
 func TestNothingIsWrittenAtRestOrByARestart(t *testing.T) {
 	play(t, func(s *scene) {
 		m := with(web("a", 80), func(m *worker.Machine) {
-			m.App, m.Metadata, m.Tags, m.Weight = "Web.Shop", `{ "b": "<&>", "a": 1.50 }`, []string{"x"}, new(3)
+			m.App, m.Metadata, m.Tags, m.Weight = "web-shop", `{ "b": "<&>", "a": 1.50 }`, []string{"x"}, new(3)
+			m.Origin = "web.shop"
 			m.HomeOnly = true
 			m.Health, m.Result, m.Output = worker.Warning, "check db warns", "timed out after 3 s\n\xff"
 		})
@@ -115,7 +116,7 @@ func TestNothingIsWrittenAtRestOrByARestart(t *testing.T) {
 			s.start()
 		})
 		row := s.node.Rows()["a"]
-		want := `{"a":1.50,"b":"<&>","firebreak":{"weight":3,"tags":["x"],"source":"test","name":"Web.Shop",` +
+		want := `{"a":1.50,"b":"<&>","firebreak":{"weight":3,"tags":["x"],"source":"test","name":"web.shop",` +
 			`"result":"check db warns","output":"timed out","home_only":true}}`
 		if n != 0 || row.GetApp() != "web-shop" || row.GetMetadata() != want {
 			t.Errorf("%d writes; the row is %v", n, row)
@@ -199,20 +200,20 @@ func TestSourcesAndPeopleKeepTheirOwnMachines(t *testing.T) {
 
 func TestBadMachineIsLeftOutAndNamed(t *testing.T) {
 	for cause, change := range map[string]func(*worker.Machine){
-		"label x is unknown":                func(m *worker.Machine) { m.Err = errors.New("label x\nis unknown") },
-		"port 70000":                        func(m *worker.Machine) { m.Services = []worker.Service{{Port: 70000}} },
-		"not an IP address":                 func(m *worker.Machine) { m.Addresses = []string{"db.example"} },
-		"publish its port on 192.0.2.1":     func(m *worker.Machine) { m.Addresses = []string{"127.0.0.1"} },
-		"must contain a letter from a to z": func(m *worker.Machine) { m.App = "日本" },
-		"not valid UTF-8":                   func(m *worker.Machine) { m.Image = "\xff" },
-		"control character":                 func(m *worker.Machine) { m.ID = "bad\n" },
-		"id is empty":                       func(m *worker.Machine) { m.ID = "" },
-		"not a JSON object":                 func(m *worker.Machine) { m.Metadata = "[]" },
-		"weight -1":                         func(m *worker.Machine) { m.Weight = new(-1) },
-		"over the limit of":                 func(m *worker.Machine) { m.Metadata = `{"a":"` + strings.Repeat("x", 16000) + `"}` },
-		"and a TCP service admin":           func(m *worker.Machine) { m.Check = check.Check{Kind: check.TCP, Service: "admin"} },
-		"two machines with this id":         func(m *worker.Machine) { m.ID = "twin" },
-		`"WEB" and "web" both map to t`:     func(m *worker.Machine) { m.App = "WEB" },
+		"label x is unknown":            func(m *worker.Machine) { m.Err = errors.New("label x\nis unknown") },
+		"port 70000":                    func(m *worker.Machine) { m.Services = []worker.Service{{Port: 70000}} },
+		"not an IP address":             func(m *worker.Machine) { m.Addresses = []string{"db.example"} },
+		"publish its port on 192.0.2.1": func(m *worker.Machine) { m.Addresses = []string{"127.0.0.1"} },
+		"as in firebreak.app=NAME":      func(m *worker.Machine) { m.App = "日本" },
+		"not valid UTF-8":               func(m *worker.Machine) { m.Image = "\xff" },
+		"control character":             func(m *worker.Machine) { m.ID = "bad\n" },
+		"id is empty":                   func(m *worker.Machine) { m.ID = "" },
+		"not a JSON object":             func(m *worker.Machine) { m.Metadata = "[]" },
+		"weight -1":                     func(m *worker.Machine) { m.Weight = new(-1) },
+		"over the limit of":             func(m *worker.Machine) { m.Metadata = `{"a":"` + strings.Repeat("x", 16000) + `"}` },
+		"and a TCP service admin":       func(m *worker.Machine) { m.Check = check.Check{Kind: check.TCP, Service: "admin"} },
+		"two machines with this id":     func(m *worker.Machine) { m.ID = "twin" },
+		`the app name "WEB" is invalid`: func(m *worker.Machine) { m.App = "WEB" },
 	} {
 		play(t, func(s *scene) {
 			good := worker.Machine{ID: "good", App: "web", Services: []worker.Service{{Port: 80}}}
@@ -245,24 +246,6 @@ func TestBrokenDescriptionKeepsTheMachineOnlyIfItAsks(t *testing.T) {
 		from.set(with(web("a", 0), func(m *worker.Machine) { m.Keep = true }))
 		s.has("a started")
 		s.reports("a: port 0")
-	})
-}
-
-func TestNameThatRunsKeepsItsAppAgainstOneThatCollides(t *testing.T) {
-	play(t, func(s *scene) {
-		named := func(id, app string) worker.Machine { return with(web(id, 80), func(m *worker.Machine) { m.App = app }) }
-		one, two := (&source{name: "one"}).set(named("a", "My.App"), named("b", "MY APP")), &source{name: "two"}
-		s.start(one.Source(), two.Source())
-		s.has("")
-		s.reports(`a: the names "My.App" and "MY APP" both map to the app name my-app`)
-		one.set(named("a", "My.App"))
-		s.has("a started")
-		one.set(named("b", "my-app"), named("a", "My.App"))
-		two.set(named("c", "my.app"))
-		s.has("a started")
-		s.start()
-		s.has("a started")
-		s.reports(`c: the names "my.app" and "My.App"`)
 	})
 }
 

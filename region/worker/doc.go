@@ -23,8 +23,8 @@
 // # States
 //
 // A machine is starting if it is new, was restarted or has another port, and its check has not
-// passed yet. It is started once its check has passed, or if it has no check. Later failures change
-// only its health. It is stopping if it was told to stop, and it ends when its source no longer
+// passed yet. It is started once its check has passed, or if it has no check and no [Machine.AwaitedService].
+// Later failures change only its health. It is stopping if it was told to stop, and it ends when its source no longer
 // lists it. With Verify, a machine that is only renamed keeps its health. After a reboot of the host,
 // the node makes each machine stopping until it is listed again, unless it is asleep or [Machine.Fixed].
 //
@@ -37,15 +37,8 @@
 // A machine's id is NAME.WORKER.REGION, so all hosts may use the same names. If two sources of one
 // host use the same name, the second machine is left out.
 //
-// App names are normalized. Letters become lower case, each run of characters other than a-z, 0-9,
-// "-" and "_" becomes one "-", and "-" and "_" are trimmed at both ends. A name over 63 bytes is
-// cut, and ends in a hash. If two names on one host map to the same app, the one that is already
-// published keeps it, and machines with the other name are left out. If both are new, a name that
-// needed no change wins; if both needed one, both are left out.
-//
-// Two names on different hosts may still become one app. [Config.StrictNames] prevents that. Without it,
-// the daemon logs each changed name once, up to 1,000 names. It then looks once whether another worker
-// of the region has another name for that app, and logs a warning with both.
+// A machine is left out if the name of its app is invalid, or two of its services have one name. The daemon
+// changes no name, because two names could then become one app. See also [Machine.Origin].
 //
 // A machine without an address gets the configured address, or else the one that the node
 // advertises. A machine with only a loopback address is left out, unless the host's address is a

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -25,6 +24,7 @@ type entry struct {
 	at        place
 	plain     *regionv1.Machine // given as a row, without state, health and traits
 	traits    trait.Traits      // those that follow from given
+	refused   string            // why it lacks some of its routes
 	warning   string            // about its routes and protocols
 
 	probe   probe
@@ -53,7 +53,7 @@ func adoptedEntry(s *sourceState, row *regionv1.Machine, traits trait.Traits) *e
 	status := statusOf(row.Health)
 	e := &entry{
 		id: row.Id, source: s, want: row, plain: row, traits: traits, overdue: traits.Unconfirmed,
-		given:   Machine{ID: row.Id, App: cmp.Or(traits.Name, row.App), State: stateOf(row, traits)},
+		given:   Machine{ID: row.Id, App: row.App, State: stateOf(row, traits)},
 		result:  rowOutcome(status, traits),
 		ports:   portState{closed: traits.PortClosed},
 		healthy: row.State == started || traits.Terminating || status == check.Passing || status == check.Warning,
@@ -115,7 +115,7 @@ func (e *entry) describe(m *Machine, at place, inherited *history) error {
 	}
 	e.described, e.given, e.at, e.plain = true, *m, at, plain
 	e.traits = traits
-	e.traits.Routes, e.warning = routesOf(m, e.traits)
+	e.traits.Routes, e.refused, e.warning = routesOf(m, e.traits)
 	e.refusal, e.missing, e.reserved, e.probe = nil, false, time.Time{}, probe{}
 	if e.source.Shared && m.State == Terminating && m.Health == Passing {
 		e.healthy = true // replicas must agree, and a new one has not seen it start
@@ -124,6 +124,9 @@ func (e *entry) describe(m *Machine, at place, inherited *history) error {
 	case m.State == Stopping || m.State == Asleep || stops && !e.healthy: // its checks may fail now, which is no news
 	case m.Check != check.Check{}:
 		e.probe = probe{m.Check, target, e.boots}
+	case m.AwaitedService != "":
+		target, _ := recheck.SocketOf(plain, m.AwaitedService, false) // without a socket, the check fails
+		e.probe = probe{check.Check{Kind: check.TCP}, target, e.boots}
 	case m.Health != Pending:
 		e.setResult(sourceOutcome(m))
 		e.healthy = e.healthy || m.Health == Unchecked
@@ -160,6 +163,11 @@ func (e *entry) rebuild() {
 	verdict := e.verdict()
 	if passes := verdict.Status == check.Passing || verdict.Status == check.Warning; passes && !e.isUnconfirmed() {
 		e.healthy = true
+	}
+	if e.healthy && e.given.AwaitedService != "" { // its only check is over
+		e.probe = probe{}
+		e.result = outcome{}
+		verdict = outcome{}
 	}
 	row := writable(e.plain)
 	switch state := e.given.State; {

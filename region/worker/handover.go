@@ -86,9 +86,6 @@ func (h *host) isLocal(id string) bool {
 func (h *host) newCopy(m Machine, now time.Time) (*entry, error) {
 	s := h.sources[0]
 	e := &entry{id: h.place.machineID(s, m.ID), source: s, born: now}
-	if err := h.checkNames(&m, h.publishedNames()); err != nil {
-		return nil, err
-	}
 	m.State = Starting
 	if err := e.describe(&m, h.place, nil); err != nil {
 		return nil, err

@@ -29,8 +29,7 @@ type host struct {
 	limits  limits
 	lists   uint64 // of all sources so far; they are numbered from 1
 
-	strictNames bool       // see Config.StrictNames
-	ambiguous   []*Machine // newly described machines that StrictNames would refuse; the loop logs and clears them
+	origins map[string]string // by app, for the apps of newcomers: see readOrigins
 
 	meanwhile func() // called during a long merge; it may apply results of checks, and publish them
 
@@ -61,6 +60,7 @@ type sourceState struct {
 
 func newHost(sources []Source) *host {
 	h := &host{entries: map[string]*entry{}, unsettled: map[string]*entry{}, ending: map[string]bool{}, limits: newLimits()}
+	h.origins = map[string]string{}
 	h.meanwhile = func() {}
 	h.clearBacklog()
 	for _, s := range sources {
@@ -196,7 +196,7 @@ func (h *host) advance(now time.Time) (machines int) {
 		}
 	}
 	for _, s := range h.sources {
-		if merged && len(h.sources) > 1 && len(s.leftOut) > 0 { // another source may have freed an id or a name
+		if merged && len(h.sources) > 1 && len(s.leftOut) > 0 { // another source may have freed an id
 			h.merge(s, now)
 		}
 	}

@@ -56,7 +56,6 @@ type loop struct {
 	results chan result
 	changed func() // has the sources listed again
 	metrics *metrics
-	names   *nameLog
 	status  atomic.Pointer[loopStatus]
 
 	// Owned by run.
@@ -79,10 +78,9 @@ type loop struct {
 
 func newLoop(cfg Config, events chan event, changed func()) *loop {
 	l := &loop{
-		cfg: cfg, events: events, results: make(chan result), changed: changed, metrics: newMetrics(cfg.Metrics), names: newNameLog(cfg.Logger),
+		cfg: cfg, events: events, results: make(chan result), changed: changed, metrics: newMetrics(cfg.Metrics),
 		host: newHost(cfg.Sources), checks: newChecks(), offline: errors.New("the node has not answered yet"),
 	}
-	l.host.strictNames = cfg.StrictNames
 	l.status.Store(&loopStatus{unready: l.offline, awaited: l.host.awaited()})
 	return l
 }
@@ -228,11 +226,10 @@ func (l *loop) update(ctx context.Context) error {
 	if err := l.refresh(ctx); err != nil {
 		return err
 	}
-	merged := l.host.advance(time.Now())
-	for _, m := range l.host.ambiguous {
-		l.names.add(m, l.host.place.worker)
+	if err := l.readOrigins(ctx); err != nil {
+		return err
 	}
-	l.host.ambiguous = nil
+	merged := l.host.advance(time.Now())
 	if err := l.write(ctx, merged); err != nil || l.host.hasBacklog() {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 // slices, so the source must not change them afterwards.
 type Machine struct {
 	ID        string   // unique in the fleet, or only on this host if its source is Local
-	App       string   // any name, unless Config.StrictNames is set: see AppName
+	App       string   // up to 63 of a-z, 0-9, "-" and "_", with a letter or digit at both ends
 	Addresses []string // IP addresses; if its source is Local, none means the host's
 	Services  []Service
 	Image     string
@@ -23,6 +23,10 @@ type Machine struct {
 	Tags      []string
 	HomeOnly  bool // only proxies whose home is this region use the machine
 	State     State
+
+	// Origin has the parts from which the source has joined App, if other parts could give the same
+	// name: "a-b/c" for "a-b-c". A new machine is left out while its app has another origin in the region.
+	Origin string
 
 	// Routes make a service of the app public. Each is HOST[/PATH][=SERVICE], such as "shop.example.com",
 	// "*.example.com" or "example.com/api=grpc". The default service is "http", or the only TCP service.
@@ -59,6 +63,10 @@ type Machine struct {
 	Result string // why, in a few words that stay the same while the cause does
 	Output string // what the check printed; it is logged with a new Result, and the row gets only its cause
 
+	// AwaitedService names a TCP service of a machine that has no Check and no Health. The machine is
+	// starting until a TCP check of that service has passed once. It is not checked after that.
+	AwaitedService string
+
 	// Err says why the source cannot describe this machine; only ID is needed then. The machine
 	// is left out, and an alarm shows the error, which should name the remedy.
 	Err error
@@ -70,6 +78,8 @@ type Machine struct {
 	// Ignored says which settings of the machine the source does not know. The machine is
 	// published without them, and an alarm shows the text, which should name the remedy.
 	Ignored string
+	// RefusedRoutes is like Ignored, for the routes that the source has left out of Routes.
+	RefusedRoutes string
 	// Guess says which port the source has chosen for the service "http" among several, and how to
 	// choose one. 'firebreak status' shows it as a warning, once for the app. It raises no alarm.
 	Guess string
@@ -135,11 +145,11 @@ const (
 	Pending // its checks have no result yet: a machine that has started keeps the health that it had
 )
 
-// equal reports whether two descriptions are the same, apart from Output, Err, Keep, KeepPrefix, Ignored, Guess,
-// ReusedPort and OnIPv6.
+// equal reports whether two descriptions are the same, apart from Output, Err, Keep, KeepPrefix, Ignored,
+// RefusedRoutes, Guess, ReusedPort and OnIPv6.
 func (m *Machine) equal(o *Machine) bool {
 	sameWeight := m.Weight == o.Weight || m.Weight != nil && o.Weight != nil && *m.Weight == *o.Weight
-	return m.ID == o.ID && m.App == o.App &&
+	return m.ID == o.ID && m.App == o.App && m.Origin == o.Origin && m.AwaitedService == o.AwaitedService &&
 		slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services) &&
 		m.Image == o.Image && m.Metadata == o.Metadata && m.Resources == o.Resources &&
 		sameWeight && slices.Equal(m.Tags, o.Tags) && m.HomeOnly == o.HomeOnly && m.State == o.State && m.Boot == o.Boot &&

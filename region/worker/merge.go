@@ -16,7 +16,6 @@ const mergeStep = 1000
 func (h *host) merge(s *sourceState, now time.Time) {
 	s.leftOut, s.ignored, s.reused = nil, nil, nil
 	s.notes = notesOf(s.list)
-	names := h.appNames(s)
 	ids := make([]string, len(s.list))         // as they are published
 	count := make(map[string]int, len(s.list)) // by such an id, because a long one is cut
 	for i := range s.list {
@@ -53,7 +52,7 @@ func (h *host) merge(s *sourceState, now time.Time) {
 			err, keep = errors.New("its source lists two machines with this id: rename one"), true
 		}
 		if err == nil {
-			err = h.checkNames(m, names)
+			err = h.claimApp(s, m)
 		}
 		if err == nil {
 			err = h.take(s, id, m, before, now)
@@ -72,15 +71,21 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		if m.ReusedPort {
 			s.reused = append(s.reused, id)
 		}
-		if e.warning != "" || m.Ignored != "" {
-			s.ignored = append(s.ignored, machineProblem(Ignored, s, m.ID, strings.Trim(e.warning+"; "+m.Ignored, "; ")))
-		}
+		s.noteSetting(RouteRefused, m.ID, e.refused, m.RefusedRoutes)
+		s.noteSetting(Ignored, m.ID, e.warning, m.Ignored)
 	}
 	keptByPrefix := false
 	if taken < s.entries {
 		keptByPrefix = h.endUnlisted(s, listed, keptPrefixes, now)
 	}
 	s.keepsOld = keptByPrefix && (s.interrupted || s.keepsOld)
+}
+
+// noteSetting adds a problem with the settings of a published machine, if the daemon or the source has found one.
+func (s *sourceState) noteSetting(kind ProblemKind, id, byDaemon, bySource string) {
+	if byDaemon != "" || bySource != "" {
+		s.ignored = append(s.ignored, machineProblem(kind, s, id, strings.Trim(byDaemon+"; "+bySource, "; ")))
+	}
 }
 
 // keep leaves an entry as it is, because its source lists it with an error.
@@ -134,9 +139,6 @@ func (h *host) take(s *sourceState, id string, m *Machine, before func() process
 	}
 	if err := e.describe(m, h.place, before().inheritedBy(e, m)); err != nil {
 		return err
-	}
-	if checkStrictNames(m) != nil {
-		h.ambiguous = append(h.ambiguous, m)
 	}
 	e.confirmed = s.number
 	h.put(e)

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"strings"
@@ -9,10 +10,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 )
 
-// AppName returns the name under which an app is published. A valid name stays as it is. In others,
-// letters become lower case, each run of characters other than a-z, 0-9, "-" and "_" becomes one
-// "-", and "-" and "_" are removed at both ends. A name over 63 bytes is cut, and ends in a hash.
-// The result is empty if no letter or digit is left.
+// AppName returns a valid name that resembles name, or "" if that has no letter or digit. A valid name
+// stays as it is. Different names may get the same result, so the daemon only suggests it.
 func AppName(name string) string {
 	if fleet.App(name).Check() == nil {
 		return name
@@ -23,13 +22,14 @@ func AppName(name string) string {
 	return cut(strings.Trim(strings.Join(words, "-"), "-_"), fleet.MaxAppName)
 }
 
-// checkStrictNames returns an error if a name of a machine may be mistaken for another.
-func checkStrictNames(m *Machine) error {
-	if app := AppName(m.App); app != m.App && app != "" { // plainRow refuses a name of which nothing is left
-		return fmt.Errorf("the app name %.80q would become %s, which other names may become too: "+
-			"rename the app, with at most %d of the characters a-z, 0-9, - and _, and a letter or digit at both ends", m.App, app, fleet.MaxAppName)
+// checkApp returns an error if the name of an app is invalid.
+func checkApp(name string) error {
+	if fleet.App(name).Check() == nil {
+		return nil
 	}
-	return checkServiceNames(m.Services)
+	return fmt.Errorf("the app name %.80q is invalid: want at most %d of the characters a-z, 0-9, - and _, "+
+		"with a letter or digit at both ends: set the key app, as in firebreak.app=%s, to a name that no other app has",
+		name, fleet.MaxAppName, cmp.Or(AppName(name), "NAME"))
 }
 
 // checkServiceNames returns an error if proxies cannot tell two ports apart. They ignore letter case,
@@ -86,105 +86,4 @@ func (at place) hasPrefix(e *entry, prefix string) bool {
 		prefix = prefix[:min(len(prefix), at.idRoom(e.source)-hashRoom)]
 	}
 	return strings.HasPrefix(e.given.ID, prefix)
-}
-
-// appNames says which of the names that map to one app may use it. The key is the app.
-type appNames map[string]nameOwner
-
-type nameOwner struct {
-	name  string
-	right nameRight
-	rival string // another name with the same right; then neither may use the app
-}
-
-// nameRight orders the names that map to one app.
-type nameRight int
-
-const (
-	mapped    nameRight = iota + 1
-	exact               // it needs no mapping
-	published           // machines have it already, and must not lose their traffic to a newcomer
-)
-
-// appNames weighs the names in the list of s, and those of the other sources' machines.
-func (h *host) appNames(s *sourceState) appNames {
-	if s.entries == len(h.entries) && !needsMapping(s.list) {
-		return nil // no two names can map to one app
-	}
-	names, inUse := appNames{}, map[string]bool{}
-	for _, e := range h.entries {
-		if e.source == s {
-			inUse[e.given.App] = true
-		} else if !e.missing {
-			names.add(e.given.App, published)
-		}
-	}
-	for i := range s.list {
-		m := s.list[i].at(h.place.address)
-		switch name := m.App; {
-		case m.Err != nil:
-		case h.strictNames && !m.Keep && AppName(name) != name: // it is left out, so it keeps no app
-		case inUse[name]:
-			names.add(name, published)
-		case AppName(name) == name:
-			names.add(name, exact)
-		default:
-			names.add(name, mapped)
-		}
-	}
-	return names
-}
-
-// publishedNames returns the names of the machines that are published.
-func (h *host) publishedNames() appNames {
-	names := appNames{}
-	for _, e := range h.entries {
-		if !e.missing {
-			names.add(e.given.App, published)
-		}
-	}
-	return names
-}
-
-// checkNames returns an error if a machine may not be published because of its names.
-func (h *host) checkNames(m *Machine, names appNames) error {
-	if h.strictNames {
-		if err := checkStrictNames(m); err != nil {
-			return err
-		}
-	}
-	return names.check(m.App)
-}
-
-func needsMapping(list []Machine) bool {
-	for i := range list {
-		if AppName(list[i].App) != list[i].App {
-			return true
-		}
-	}
-	return false
-}
-
-func (n appNames) add(name string, right nameRight) {
-	app := AppName(name)
-	switch owner := n[app]; {
-	case right > owner.right:
-		n[app] = nameOwner{name: name, right: right}
-	case right == owner.right && right != published && name != owner.name:
-		owner.rival = name
-		n[app] = owner
-	}
-}
-
-// check returns an error if a name may not use its app.
-func (n appNames) check(name string) error {
-	app := AppName(name)
-	other := n[app].name
-	if other == name {
-		other = n[app].rival
-	}
-	if other == "" || app == "" {
-		return nil
-	}
-	return fmt.Errorf("the names %q and %q both map to the app name %s: rename one", name, other, app)
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -122,20 +123,28 @@ func (n node) rows(ctx context.Context, worker string) (rows []*regionv1.Machine
 	return rows, nil
 }
 
-// rowsOfApp returns machines of an app in this region. It stops reading once it has limit of them.
-func (n node) rowsOfApp(ctx context.Context, app string, limit int) (rows []*regionv1.Machine, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+// maxOriginRows is about how many machines of an app are searched for an origin.
+const maxOriginRows = 1000
+
+// originOf returns the origin that the machines of an app have in this region, or "".
+func (n node) originOf(ctx context.Context, app string) (string, error) {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := n.ListMachines(ctx, &regionv1.ListMachinesRequest{App: app})
-	for err == nil && len(rows) < limit {
+	for read := 0; err == nil && read < maxOriginRows; {
 		var part *regionv1.ListMachinesResponse
 		part, err = stream.Recv()
-		rows = append(rows, part.GetMachines()...)
+		for _, row := range part.GetMachines() {
+			read++
+			if origin := trait.Of(row.Metadata).Name; origin != "" && row.App == app && row.State != ended {
+				return origin, nil
+			}
+		}
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("read the machines of app %s: %w", app, err)
+		return "", fmt.Errorf("read the machines of app %s: %w", app, err)
 	}
-	return rows, nil
+	return "", nil
 }
 
 // confirm answers the node's request for a full list: its rows have been compared with what runs.

@@ -102,7 +102,7 @@ func TestCheckedMachineStartsFailsAndSurvivesRestarts(t *testing.T) {
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(code.Load())) }))
 	defer app.Close()
 	m := worker.Machine{
-		ID: "a", App: "My.App", Services: []worker.Service{{Port: app.Listener.Addr().(*net.TCPAddr).Port}},
+		ID: "a", App: "my-app", Services: []worker.Service{{Port: app.Listener.Addr().(*net.TCPAddr).Port}},
 		Addresses: []string{"::ffff:127.0.0.1"}, Metadata: `{"z": 1, "a": "<é>"}`, Weight: new(0), Tags: []string{"blue"},
 		Check: check.Check{Kind: check.HTTP, Interval: 100 * time.Millisecond, Timeout: 30 * time.Second},
 	}

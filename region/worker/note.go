@@ -23,7 +23,7 @@ func notesOf(list []Machine) (notes []note) {
 	add := func(kind regionv1.SourceNoteKind, app, text string) {
 		if len(apps[kind]) < maxNotes && !slices.Contains(apps[kind], app) {
 			apps[kind] = append(apps[kind], app)
-			notes = append(notes, note{kind, AppName(app), printable.Clip(text, maxDetail)})
+			notes = append(notes, note{kind, app, printable.Clip(text, maxDetail)})
 		}
 	}
 	for i := range list {

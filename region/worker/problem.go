@@ -26,23 +26,25 @@ type ProblemKind string
 
 // The kinds of problems.
 const (
-	SourceFails ProblemKind = "source is unavailable"
-	LeftOut     ProblemKind = "machine is not published"
-	Ignored     ProblemKind = "a setting of the machine is ignored"
-	Missing     ProblemKind = "keeping machines that the source no longer lists"
-	Unsteady    ProblemKind = "machines keep changing, so their writes are delayed"
-	ReusedPorts ProblemKind = "machines have ports that other apps may have had"
-	PortsOpen   ProblemKind = "the ports of containers are not closed to strangers"
+	SourceFails  ProblemKind = "source is unavailable"
+	LeftOut      ProblemKind = "machine is not published"
+	Ignored      ProblemKind = "a setting of the machine is ignored"
+	RouteRefused ProblemKind = "a route of the machine is not usable"
+	Missing      ProblemKind = "keeping machines that the source no longer lists"
+	Unsteady     ProblemKind = "machines keep changing, so their writes are delayed"
+	ReusedPorts  ProblemKind = "machines have ports that other apps may have had"
+	PortsOpen    ProblemKind = "the ports of containers are not closed to strangers"
 )
 
 var problemKinds = map[ProblemKind]regionv1.ProblemKind{
-	SourceFails: regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS,
-	LeftOut:     regionv1.ProblemKind_PROBLEM_KIND_LEFT_OUT,
-	Ignored:     regionv1.ProblemKind_PROBLEM_KIND_IGNORED,
-	Missing:     regionv1.ProblemKind_PROBLEM_KIND_MISSING,
-	Unsteady:    regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY,
-	ReusedPorts: regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS,
-	PortsOpen:   regionv1.ProblemKind_PROBLEM_KIND_PORTS_OPEN,
+	SourceFails:  regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS,
+	LeftOut:      regionv1.ProblemKind_PROBLEM_KIND_LEFT_OUT,
+	Ignored:      regionv1.ProblemKind_PROBLEM_KIND_IGNORED,
+	RouteRefused: regionv1.ProblemKind_PROBLEM_KIND_ROUTE_REFUSED,
+	Missing:      regionv1.ProblemKind_PROBLEM_KIND_MISSING,
+	Unsteady:     regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY,
+	ReusedPorts:  regionv1.ProblemKind_PROBLEM_KIND_REUSED_PORTS,
+	PortsOpen:    regionv1.ProblemKind_PROBLEM_KIND_PORTS_OPEN,
 }
 
 // The limits of one report to the node.

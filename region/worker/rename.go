@@ -34,8 +34,9 @@ type processes map[process]*history
 // too: a renamed service file is listed under both names for a moment, and two files may swap their names.
 func (h *host) checkedProcesses(s *sourceState) processes {
 	all := processes{}
-	for _, e := range h.unsettled {
-		if e.source != s || !s.Verify || !e.described || e.probe == (probe{}) || e.doubt != nil || e.lost != nil {
+	for _, e := range h.entries {
+		checked := e.probe != (probe{}) || e.given.AwaitedService != ""
+		if e.source != s || !s.Verify || !e.described || !checked || e.doubt != nil || e.lost != nil {
 			continue
 		}
 		if p := processOf(&e.given); all[p] == nil || !all[p].healthy {

@@ -16,9 +16,9 @@ import (
 // maxWarnings is how many problems of one machine's routes and protocols an alarm names.
 const maxWarnings = 3
 
-// routesOf returns the routes with which a valid machine is published beside its other traits. The
-// warning says why a route is missing, or may not work.
-func routesOf(m *Machine, others trait.Traits) (routes []string, warning string) {
+// routesOf returns the routes with which a valid machine is published beside its other traits. refused
+// says why a route is missing, and warning why one may not work.
+func routesOf(m *Machine, others trait.Traits) (routes []string, refused, warning string) {
 	var services []endpoint.Service
 	var typos []error
 	for _, s := range m.Services {
@@ -27,13 +27,18 @@ func routesOf(m *Machine, others trait.Traits) (routes []string, warning string)
 	}
 	labels, errs := routecheck.Labels(m.Routes, services)
 	routes, tooLong := fitRoutes(routecheck.Texts(labels), m.Metadata, others)
+	typos = append(typos, compareWithCheck(m.Check, labels, services), routecheck.Dotless(m.Routes, services))
+	return routes, joinErrors(append(errs, tooLong)), joinErrors(typos)
+}
+
+func joinErrors(errs []error) string {
 	var texts []string
-	for _, err := range slices.Concat(errs, typos, []error{tooLong, compareWithCheck(m.Check, labels, services)}) {
+	for _, err := range errs {
 		if err != nil && len(texts) < maxWarnings {
 			texts = append(texts, err.Error())
 		}
 	}
-	return routes, strings.Join(texts, "; ")
+	return strings.Join(texts, "; ")
 }
 
 // fitRoutes returns the first routes for which the metadata has room, and an error about the rest.

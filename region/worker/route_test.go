@@ -32,7 +32,7 @@ func TestABadRouteCostsOnlyItself(t *testing.T) {
 		time.Sleep(time.Minute) // an unchanged list keeps the alarm
 		s.has("a started")
 		s.hasRoutes("a.example")
-		s.reports("leave out the scheme and the port")
+		s.reports(`a route of the machine is not usable: a: route "b.example:80": leave out the scheme and the port`)
 		s.reports("as in c.example=SERVICE")
 		from.set(routed("A.example", "b.example", "c.example=http"))
 		s.hasRoutes("a.example b.example c.example")
@@ -82,7 +82,7 @@ func TestMetadataOfASourceSetsNoRoute(t *testing.T) {
 	})
 }
 
-func TestADoubtfulProtocolOnlyWarns(t *testing.T) {
+func TestADoubtfulProtocolOrHostOnlyWarns(t *testing.T) {
 	for _, c := range []struct {
 		route, protocol string
 		check           check.Kind
@@ -90,6 +90,8 @@ func TestADoubtfulProtocolOnlyWarns(t *testing.T) {
 	}{
 		{"", "htpp", "", "change it to http"},
 		{"", "postgres", "", ""},
+		{"wiki", "", "", "the host name has no dot"},
+		{"wiki. localhost/a", "", "", ""},
 		{"", "", check.HTTPS, ""}, // a proxy may pass TLS through
 		{"a.example", "", check.HTTPS, "set the protocol to https"},
 		{"a.example", "https", check.HTTP, "change the check to https"},

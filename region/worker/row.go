@@ -22,6 +22,7 @@ const (
 	starting = regionv1.MachineState_MACHINE_STATE_STARTING
 	started  = regionv1.MachineState_MACHINE_STATE_STARTED
 	stopping = regionv1.MachineState_MACHINE_STATE_STOPPING
+	ended    = regionv1.MachineState_MACHINE_STATE_ENDED
 	failing  = regionv1.HealthStatus_HEALTH_STATUS_FAILING
 )
 
@@ -73,15 +74,12 @@ func sameSockets(a, b *regionv1.Machine) bool {
 // target of its check.
 func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machine, netip.AddrPort, error) {
 	row := &regionv1.Machine{
-		Id: id, App: AppName(m.App), Image: m.Image,
+		Id: id, App: m.App, Image: m.Image,
 		Resources: jsoncolumn.Decode(m.Resources), Metadata: jsoncolumn.Decode(m.Metadata), // as the node will show them
 	}
-	var err, appErr error
-	if row.App == "" {
-		appErr = fmt.Errorf("app name %q must contain a letter from a to z or a digit", m.App)
-	}
+	var err error
 	row.Addresses, err = at.addresses(s, m)
-	errs := []error{fleet.MachineID(id).Check(), appErr, err, checkText(s, m)}
+	errs := []error{fleet.MachineID(id).Check(), checkApp(m.App), checkServiceNames(m.Services), err, checkText(s, m)}
 	if s.Shared && at.worker == trait.SharedWorker {
 		errs = append(errs, fmt.Errorf("a replica cannot have the name %q: join with another name", at.worker))
 	}
@@ -143,7 +141,7 @@ func isLoopback(address string) bool {
 // checkText validates the traits and the free text of a machine. One invalid string would keep
 // gRPC from sending a whole batch.
 func checkText(s *sourceState, m *Machine) error {
-	texts := []string{m.App, m.Image, m.Resources, m.Metadata}
+	texts := []string{m.Origin, m.Image, m.Resources, m.Metadata}
 	for _, service := range m.Services {
 		texts = append(texts, service.Name, service.Protocol)
 	}
@@ -162,11 +160,7 @@ func checkText(s *sourceState, m *Machine) error {
 
 // givenTraits returns the traits that the user of a source has chosen.
 func givenTraits(s *sourceState, m *Machine) trait.Traits {
-	t := trait.Traits{Weight: m.Weight, Tags: m.Tags, HomeOnly: m.HomeOnly, Source: s.Name}
-	if AppName(m.App) != m.App {
-		t.Name = m.App
-	}
-	return t
+	return trait.Traits{Weight: m.Weight, Tags: m.Tags, HomeOnly: m.HomeOnly, Source: s.Name, Name: m.Origin}
 }
 
 // traits returns the traits that follow from the description of a machine, apart from its routes.

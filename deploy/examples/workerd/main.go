@@ -36,10 +36,9 @@ func main() {
 	h, ctx := host{db}, context.Background()
 
 	daemon, err := worker.New(worker.Config{
-		Socket:      *socket,
-		Sources:     []worker.Source{{List: h.list, Stop: h.stop, Trusted: true}},
-		StrictNames: true,
-		Logger:      slog.Default(),
+		Socket:  *socket,
+		Sources: []worker.Source{{List: h.list, Stop: h.stop, Trusted: true}},
+		Logger:  slog.Default(),
 	})
 	check(err)
 	go func() { check(daemon.Run(ctx)) }()

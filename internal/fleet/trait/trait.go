@@ -65,7 +65,7 @@ type Traits struct {
 	Tags   []string `json:"tags,omitempty"`
 	Routes []string `json:"routes,omitempty"` // see route.ParseLabel; readers skip an invalid one
 	Source string   `json:"source,omitempty"` // name of the source that lists the machine
-	Name   string   `json:"name,omitempty"`   // the app's name in that source, if it had to be mapped
+	Name   string   `json:"name,omitempty"`   // the parts from which that source has joined the app's name, if others could give the same
 	Result string   `json:"result,omitempty"` // of the check, in a few words, such as "HTTP 503"
 	Output string   `json:"output,omitempty"` // what the check printed when it first gave that result
 

@@ -35,6 +35,7 @@ type Docker struct {
 	Host    string `toml:"host" doc:"Docker or Podman socket, such as unix:///var/run/docker.sock; empty disables this source"`
 	Network string `toml:"network" doc:"publish containers' addresses in this Docker network, instead of their host ports"`
 	Compose bool   `toml:"compose" doc:"also publish Compose services that have no firebreak.app label"`
+	Data    string `toml:"data,omitempty" doc:"directory for the list of refused Compose containers; defaults to /var/lib/firebreak-worker"`
 }
 
 // Agent says how to reach the local agent of Consul or Nomad.

@@ -46,7 +46,7 @@ func TestUnitsStartTheirRoleFromItsFile(t *testing.T) {
 			}
 		}
 		if role == config.RoleWorker {
-			continue // it writes no file
+			continue // it has no data directory
 		}
 		if role != config.RoleRouter && role != config.RoleEdge && !slices.Contains(setting(string(data), "SystemCallFilter"), "setpriority") {
 			t.Errorf("%s: a drill competes with its node", role)

@@ -53,6 +53,21 @@ func Texts(labels []route.Label) (texts []string) {
 	return texts
 }
 
+// Dotless returns an error for the first usable route whose host name has no dot. Such a route works, but no
+// public name leads to it. A final dot, as in "wiki.", says that it is meant.
+func Dotless(routes []string, services []endpoint.Service) error {
+	for _, text := range routes {
+		label, err := resolve(text, services)
+		if err == nil && isDotless(label.Host) && !strings.Contains(strings.ToLower(text), label.Host+".") {
+			return fmt.Errorf("route %.80q: the host name has no dot: write the whole name, such as %[2]s.example.com, "+
+				`or "%[2]s." if it is the whole name`, text, label.Host)
+		}
+	}
+	return nil
+}
+
+func isDotless(host string) bool { return host != "localhost" && !strings.Contains(host, ".") }
+
 // switches are valid host names, but "route=false" must not make a machine public.
 var switches = []string{"true", "false", "yes", "no", "on", "off", "none", "null"}
 
@@ -63,6 +78,10 @@ func resolve(text string, services []endpoint.Service) (route.Label, error) {
 	}
 	if slices.Contains(switches, label.Host) {
 		return route.Label{}, fmt.Errorf("route %.80q: want a host name such as shop.example.com; a private machine needs no route", text)
+	}
+	if isDotless(label.Host) && strings.Count(label.Path, ".") > 1 { // a file's name has one
+		return route.Label{}, fmt.Errorf("route %.80q: the slash ends the host name, which is then only %q: "+
+			"write the host name without a slash, as in feature-x.example.com", text, label.Host)
 	}
 	names := endpoint.Services([]endpoint.Endpoint{{Services: services}})
 	if len(names) == 1 && !strings.Contains(text, "=") {

@@ -27,6 +27,8 @@ func TestARouteLeadsToOnePortOrSaysWhyNot(t *testing.T) {
 		{"a.example", "ssh http http/udp", "a.example", ""},
 		{"a.example /api,b.example", "http", "b.example", "want a host name"},
 		{"False", "http", "", "needs no route"},
+		{"feature/PAY_12.preview.example.com", "http", "", `the slash ends the host name, which is then only "feature"`},
+		{"feature-pay-12.example.com,localhost/v1.2.3,wiki/index.php", "http", "feature-pay-12.example.com localhost/v1.2.3 wiki/index.php", ""},
 		{"", "http", "", ""},
 		{"a.example", "web www", "", "only web, www: name one, as in a.example=SERVICE"},
 		{"a.example=web", "web www", "a.example=web", ""},

@@ -119,5 +119,6 @@ func (s *source) registrations(now snapshot, nodeAddress string) []consulnomad.R
 		}
 		all = append(all, r)
 	}
+	markRivals(all)
 	return all
 }

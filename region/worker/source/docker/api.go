@@ -51,15 +51,18 @@ func (s *summary) String() string {
 
 // container is the engine's answer to an inspection.
 type container struct {
-	asked   time.Time // just before the request
-	bridges bridges   // set only if mayBindBridge
-	part    part      // of the engine's start
-	podman  bool      // Podman runs it
-	ipv6    bool      // describe it for a host whose address is IPv6
+	asked       time.Time         // just before the request
+	bridges     bridges           // set only if mayBindBridge
+	part        part              // of the engine's start
+	podman      bool              // Podman runs it
+	ipv6        bool              // describe it for a host whose address is IPv6
+	imageLabels map[string]string // nil until they are read
 
-	ID    string
-	Name  string
-	State struct {
+	ID      string
+	Name    string
+	Image   string // its id; empty if Podman runs it from a directory
+	Created time.Time
+	State   struct {
 		Status    string
 		StartedAt time.Time
 		Health    struct {

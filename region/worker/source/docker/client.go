@@ -146,11 +146,11 @@ func (e engine) decode(ctx context.Context, path string, query url.Values, into 
 	return nil
 }
 
-// containers lists at least the containers that are alive.
-func (e engine) containers(ctx context.Context) (all []summary, err error) {
+// containers lists at least the containers that are alive, and with stopped all that exist.
+func (e engine) containers(ctx context.Context, stopped bool) (all []summary, err error) {
 	query := url.Values{}
-	if e.podman {
-		query.Set("all", "true") // or it leaves out those that are paused or stopping
+	if stopped || e.podman { // Podman would leave out those that are paused or stopping
+		query.Set("all", "true")
 	}
 	err = e.decode(ctx, "/containers/json", query, &all)
 	return all, err

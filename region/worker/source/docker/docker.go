@@ -1,7 +1,7 @@
 // Package docker is the source of machines that run as containers of Docker or Podman.
 //
-// A container is a machine if it has a label that starts with "firebreak.", or belongs to a Compose
-// service and publishes a port. The source only reads. It inspects a container after each event
+// A container is a machine if it has a label of its own that starts with "firebreak.", or belongs to a
+// Compose service and publishes a port. The source changes nothing in the engine. It inspects a container after each event
 // about it, in the background, and compares a list of all containers with what it knows every 30
 // seconds. It does not connect to a socket through which systemd would start Docker.
 //
@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -23,6 +24,7 @@ type Config struct {
 	Host    string // "unix:///var/run/docker.sock", or "tcp://HOST:PORT" for a proxy of that socket; required
 	Network string // containers on this network are reached at their own address; empty means none
 	Compose bool   // containers of Compose services are machines even without a label
+	Data    string // directory for the list of refused containers; empty means /var/lib/firebreak-worker
 }
 
 const (
@@ -39,6 +41,7 @@ func New(cfg Config) (worker.Source, error) {
 		return worker.Source{}, err
 	}
 	s := newSource(cfg, c)
+	s.refusals.path = filepath.Join(cmp.Or(cfg.Data, "/var/lib/firebreak-worker"), "refused.json")
 	return worker.Source{
 		Name: "docker", List: s.list, Watch: s.watch, Local: true, Verify: true,
 		// Docker restores its containers before it answers any request, also with live-restore.
@@ -61,6 +64,7 @@ type source struct {
 	known       map[string]*entry // by container id
 	queue       []*entry          // to inspect, oldest first
 	inspections int               // started, and not applied yet
+	refusals    refusals
 }
 
 func newSource(cfg Config, c *client) *source {
@@ -70,6 +74,9 @@ func newSource(cfg Config, c *client) *source {
 // list returns what is known, and starts the inspections that are due. Only the first list after
 // missed events waits for any.
 func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
+	if err := s.refusals.load(); err != nil {
+		return nil, err
+	}
 	now := time.Now()
 	for len(s.results) > 0 {
 		s.apply(<-s.results)
@@ -96,6 +103,10 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	if first {
 		s.awaitNew(ctx, now.Add(firstListWithin))
 	}
+	s.refusals.judge(s.known)
+	if s.inbox.isWatched() { // only the daemon watches, and a command that lists once must decide nothing
+		s.refusals.save()
+	}
 	return s.machines(), nil
 }
 
@@ -120,10 +131,11 @@ func (s *source) compare(ctx context.Context, first bool) error {
 	if err != nil {
 		return err
 	}
-	all, err := engine.containers(ctx)
+	all, err := engine.containers(ctx, len(s.refusals.holders) > 0)
 	if err != nil {
 		return err
 	}
+	s.refusals.keepOnly(all)
 	gone := maps.Clone(s.known)
 	for _, c := range all {
 		if !alive(c.State) || !s.cfg.considers(c.Labels) {
@@ -167,7 +179,9 @@ func (s *source) machines() []worker.Machine {
 	var out []worker.Machine
 	now := time.Now()
 	for _, known := range s.known {
-		if m := known.report(known.machine, now); m.ID != "" {
+		if err := s.refusals.explain(known); err != nil {
+			out = append(out, worker.Machine{ID: known.name, Err: err})
+		} else if m := known.report(known.machine, now); m.ID != "" {
 			m.OnIPv6 = new(known.report(known.onIPv6, now))
 			out = append(out, m)
 		}

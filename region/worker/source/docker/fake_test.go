@@ -54,8 +54,9 @@ type fake struct {
 
 	mu         sync.Mutex
 	containers map[string]object
-	answers    map[string]int // a status for the inspection of a container; 0 means that it hangs
-	past       []object       // events
+	images     map[string]object // their labels, by id or name
+	answers    map[string]int    // a status for the inspection of a container; 0 means that it hangs
+	past       []object          // events
 	stream     *io.PipeWriter
 	actions    []string // that the stream has asked for
 	requests   int
@@ -148,6 +149,7 @@ func (f *fake) answer(r *http.Request) (int, any) {
 	f.requests++
 	path, current := strings.CutPrefix(r.URL.Path, "/v1.52")
 	id := strings.TrimSuffix(strings.TrimPrefix(path, "/containers/"), "/json")
+	image := f.images[strings.TrimPrefix(id, "/images/")]
 	status, special := f.answers[id]
 	switch {
 	case path == "/_ping":
@@ -164,6 +166,8 @@ func (f *fake) answer(r *http.Request) (int, any) {
 		return http.StatusOK, f.list()
 	case path == "/networks" && !special:
 		return http.StatusOK, json.RawMessage(networks)
+	case image != nil:
+		return http.StatusOK, object{"Config": object{"Labels": image}}
 	case special:
 		if id == "id-removed" { // as Podman does
 			f.answers[id] = http.StatusNotFound

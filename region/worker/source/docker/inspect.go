@@ -21,11 +21,13 @@ var errNotInspected = errors.New("the container has not been inspected yet becau
 
 // entry is what the source knows of one container.
 type entry struct {
-	id, name string
-	summary  string         // what the last list said about it
-	machine  worker.Machine // from the last inspection that succeeded; zero if there is no machine
-	onIPv6   worker.Machine // the same for a host whose address is IPv6
-	stop     stop
+	id, name    string
+	summary     string         // what the last list said about it
+	machine     worker.Machine // from the last inspection that succeeded; zero if there is no machine
+	onIPv6      worker.Machine // the same for a host whose address is IPv6
+	stop        stop
+	member      member            // zero unless Compose has started it
+	imageLabels map[string]string // nil until they are read
 
 	queued, inspecting bool
 	err                error         // of the last inspection
@@ -73,10 +75,15 @@ func (s *source) startInspections(ctx context.Context) {
 		default:
 			e.queued, e.inspecting = false, true
 			s.inspections++
+			imageLabels := e.imageLabels
 			go func() {
 				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inspectWithin)
 				defer cancel()
 				c, err := engine.inspect(ctx, e.id)
+				c.imageLabels = imageLabels
+				if err == nil && imageLabels == nil && alive(c.State.Status) {
+					c.imageLabels, err = engine.imageLabels(ctx, &c)
+				}
 				if err == nil && c.mayBindBridge() {
 					c.bridges, err = engine.bridges(ctx, s.cfg.Network)
 				}
@@ -97,16 +104,18 @@ func (s *source) apply(result inspection) {
 	switch {
 	case s.known[e.id] != e: // it has ended since
 	case err == nil && alive(c.State.Status) && s.cfg.considers(c.Config.Labels):
-		e.name, e.machine, e.err, e.pause = strings.TrimPrefix(c.Name, "/"), s.cfg.machine(c), nil, 0
+		e.name, e.machine, e.err, e.pause = strings.TrimPrefix(c.Name, "/"), s.cfg.machine(*c), nil, 0
 		c.ipv6 = true
-		e.onIPv6 = s.cfg.machine(c)
+		e.onIPv6 = s.cfg.machine(*c)
 		e.stop.update(c)
+		e.member = memberOf(c)
+		e.imageLabels = c.imageLabels
 	case err != nil && statusOf(err) != http.StatusNotFound:
 		e.err, e.pause = err, min(max(2*e.pause, firstRetry), compareAfter)
 		e.retry = time.Now().Add(e.pause)
 		time.AfterFunc(e.pause, s.inbox.notify)
 	case e.queued: // it may have started since
-		e.machine, e.err = worker.Machine{}, nil
+		e.machine, e.onIPv6, e.err = worker.Machine{}, worker.Machine{}, nil
 	default:
 		delete(s.known, e.id)
 	}

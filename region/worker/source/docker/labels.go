@@ -14,7 +14,7 @@ import (
 const prefix = "firebreak."
 
 // parser knows the keys of every source, and those that only containers have.
-var parser = labelparser.Labels("port", "port.NAME", "protocol", "protocol.NAME", "meta.KEY")
+var parser = labelparser.Labels("port", "port.NAME", "protocol", "protocol.NAME", "meta.KEY", "projects")
 
 // labels is what the labels of a container say.
 type labels struct {
@@ -45,6 +45,8 @@ func (l *labels) set(name, value string) error {
 	switch group, rest, _ := strings.Cut(name, "."); {
 	case name == "port":
 		return l.setPort("http", value)
+	case name == "projects": // see composeMember
+		return nil
 	case group == "port":
 		return l.setPort(rest, value)
 	case group == "protocol":

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
 // The labels that Compose sets.
@@ -42,12 +44,23 @@ func composeApp(labels map[string]string) string {
 }
 
 // machine describes a container that is considered. It returns the zero Machine if that is none.
-func (cfg Config) machine(c *container) worker.Machine {
-	if !labelled(c.Config.Labels) && !slices.ContainsFunc(c.bindings(), binding.public) {
-		return worker.Machine{} // such as the database of a Compose project
+func (cfg Config) machine(c container) (m worker.Machine) {
+	c.Config.Labels = maps.Clone(c.Config.Labels)
+	warning := c.dropInheritedLabels()
+	// The database of a Compose project often publishes no port.
+	isService := cfg.considers(c.Config.Labels) && slices.ContainsFunc(c.bindings(), binding.public)
+	var err error
+	switch {
+	case labelled(c.Config.Labels) || isService:
+		m, err = cfg.describe(&c)
+		labelparser.Warn(&m, warning)
+	case warning != "":
+		err = errors.New(warning)
+	default:
+		return worker.Machine{}
 	}
-	m, err := cfg.describe(c)
-	m.ID, m.Err = strings.TrimPrefix(c.Name, "/"), err
+	m.ID = strings.TrimPrefix(c.Name, "/")
+	m.Err = err
 	return m
 }
 
@@ -60,6 +73,9 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 		App: composeApp(c.Config.Labels), Image: c.Config.Image, Metadata: l.metadata(),
 		Instance: c.ID[:min(len(c.ID), shortID)],
 		Boot:     c.State.StartedAt.UTC().Format(time.RFC3339Nano),
+	}
+	if l.settings.App == "" && strings.Count(m.App, "-") > 1 { // another project and service could give the same name
+		m.Origin = c.Config.Labels[composeProject] + "/" + c.Config.Labels[composeService]
 	}
 	l.settings.Apply(&m)
 	m.Addresses, m.Services, err = c.sockets(cfg.Network, l.ports)
@@ -81,7 +97,26 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 	} else {
 		m.Health, m.Result, m.Output = c.health()
 	}
+	if m.Check == (check.Check{}) && m.Health == worker.Unchecked && !l.settings.NoCheck {
+		m.AwaitedService = awaitedService(&m)
+	}
 	return m, nil
+}
+
+// awaitedService returns the service that must listen before a container without a check gets traffic: that
+// of its first route, or else its first. It returns "" if that is no TCP service.
+func awaitedService(m *worker.Machine) string {
+	s := m.Services[0]
+	if len(m.Routes) > 0 {
+		_, name, _ := strings.Cut(m.Routes[0], "=")
+		if i := slices.IndexFunc(m.Services, func(s worker.Service) bool { return s.Name == name }); i >= 0 {
+			s = m.Services[i]
+		}
+	}
+	if s.Protocol == "udp" {
+		return ""
+	}
+	return s.Name
 }
 
 // validateTarget returns an error unless the check asks a TCP port among the services.

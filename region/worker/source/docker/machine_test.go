@@ -52,7 +52,7 @@ func machineOf(t *testing.T, cfg Config, changes ...string) worker.Machine {
 	if !cfg.considers(c.Config.Labels) {
 		return worker.Machine{}
 	}
-	return cfg.machine(&c)
+	return cfg.machine(c)
 }
 
 func TestEveryLabelReachesTheMachine(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
@@ -21,10 +22,15 @@ func (c *container) dropGuessedRoutes(m *worker.Machine, named map[string]port) 
 	if len(choices) == 0 || len(choices) == 1 && m.Services[0].Name == "http" {
 		return
 	}
-	if dropped := labelparser.DropDefaultRoutes(m); dropped != "" {
-		labelparser.Warn(m, fmt.Sprintf("route %.80q: no label says to which port it leads (the container has %s): "+
-			"add the label firebreak.port=PORT", dropped, listPorts(choices)))
-	}
+	m.Routes = slices.DeleteFunc(m.Routes, func(text string) bool {
+		label, err := route.ParseLabel(text)
+		if err != nil || label.Service != route.DefaultService {
+			return false
+		}
+		m.RefusedRoutes = fmt.Sprintf("route %.80q: no label says to which port it leads (the container has %s): "+
+			"add the label firebreak.port=PORT", text, listPorts(choices))
+		return true
+	})
 }
 
 // describeGuess returns a warning if no label names the port of http, and there was a choice. Else it returns "".

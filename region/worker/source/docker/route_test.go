@@ -25,8 +25,8 @@ func TestARouteNeverLeadsToAGuessedPort(t *testing.T) {
 		m := machineOf(t, Config{}, c.ports, withLabels(strings.Fields(".app=git "+c.labels)...))
 		must(t, m.Err)
 		got := fmt.Sprint(m.Routes, m.Services[0])
-		if got != c.want || !strings.Contains(m.Ignored, c.warning) || c.warning == "" && m.Ignored != "" {
-			t.Errorf("%s: got %s with the warning %q", c.labels, got, m.Ignored)
+		if got != c.want || !strings.Contains(m.RefusedRoutes, c.warning) || c.warning == "" && m.RefusedRoutes != "" || m.Ignored != "" {
+			t.Errorf("%s: got %s with the warnings %q and %q", c.labels, got, m.RefusedRoutes, m.Ignored)
 		}
 	}
 }

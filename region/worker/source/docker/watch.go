@@ -86,6 +86,12 @@ func (b *inbox) setWatcher(changed func()) {
 	b.notify()
 }
 
+func (b *inbox) isWatched() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.changed != nil
+}
+
 // notify asks for a list.
 func (b *inbox) notify() {
 	b.mu.Lock()

@@ -53,7 +53,8 @@ type parser struct {
 	path     string
 	text     []byte
 	problems []configfile.Problem
-	ignored  configfile.Problems // bad routes and unknown keys, which only warn
+	ignored  configfile.Problems  // unknown and misplaced keys, which only warn
+	refused  []configfile.Problem // bad routes, which only warn
 }
 
 // add records err, unless it is nil, as a problem of a key.
@@ -92,6 +93,9 @@ func parse(path string, text []byte) (worker.Machine, error) {
 	}
 	if p.problems != nil {
 		return m, oneLine(append(configfile.Locate(path, text, p.problems), p.ignored...))
+	}
+	if p.refused != nil {
+		m.RefusedRoutes = oneLine(configfile.Locate(path, text, p.refused)).Error()
 	}
 	if p.ignored != nil {
 		m.Ignored = oneLine(p.ignored).Error()

@@ -19,11 +19,11 @@ func (p *parser) routes(k keys) (routes []string) {
 	for _, value := range values {
 		text, isText := value.(string)
 		if !isText {
-			p.warn("route", `want a string or a list of strings, such as ["shop.example.com", "example.com/admin=admin"]`)
+			p.refuse(`want a string or a list of strings, such as ["shop.example.com", "example.com/admin=admin"]`)
 		}
 		for _, one := range routecheck.Split(text) {
 			if _, err := route.ParseLabel(one); err != nil {
-				p.warn("route", strings.TrimPrefix(err.Error(), "route "))
+				p.refuse(strings.TrimPrefix(err.Error(), "route "))
 			} else {
 				routes = append(routes, one)
 			}
@@ -48,6 +48,13 @@ func (p *parser) warnOfMisplacedRoutes(k keys) {
 	text, _ := value.(string)
 	if label, _ := route.ParseLabel(text); k.Route == nil && strings.Contains(label.Host, ".") && p.hasLine("metadata.route") {
 		p.warn("metadata.route", move+`; if it is metadata, write route = "" there`)
+	}
+}
+
+// refuse records why a route is left out.
+func (p *parser) refuse(text string) {
+	if len(p.refused) < maxProblems {
+		p.refused = append(p.refused, configfile.Problem{Key: "route", Text: text})
 	}
 }
 

@@ -22,9 +22,10 @@ func TestABadOrMisplacedRouteOnlyWarns(t *testing.T) {
 		{"[metadata]\nroute = '/api'", "", ""},
 	} {
 		m, err := parse("a.toml", []byte("port = 8080\n"+c.text))
+		warning := m.RefusedRoutes + m.Ignored
 		got := strings.Join(m.Routes, " ")
-		if err != nil || got != c.want || !strings.Contains(m.Ignored, c.warning) || c.warning == "" && m.Ignored != "" {
-			t.Errorf("%q: got %q, %v, with the warning %q", c.text, got, err, m.Ignored)
+		if err != nil || got != c.want || !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
+			t.Errorf("%q: got %q, %v, with the warning %q", c.text, got, err, warning)
 		}
 	}
 }

@@ -114,9 +114,10 @@ func (a *app) machine(targets []target) worker.Machine {
 		if i > 0 && t.offer != targets[i-1].offer {
 			t.addTo(&m)
 		}
-		if o := t.offer; !o.reported && len(o.warnings) > 0 { // one alarm for the Service, not one for each pod
+		if o := t.offer; !o.reported { // one alarm for the Service, not one for each pod
 			o.reported = true
-			labelparser.Warn(&m, fmt.Sprintf("Service %s: %s", o.name(), strings.Join(o.warnings, "; ")))
+			labelparser.Warn(&m, o.sentence(o.warnings))
+			m.RefusedRoutes = cmp.Or(m.RefusedRoutes, o.sentence(o.refused))
 		}
 	}
 	if best.state == worker.Starting {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
@@ -34,7 +35,8 @@ type offer struct {
 	metadata  string // meta as JSON
 
 	warnings []string
-	reported bool // a machine carries the warnings
+	refused  []string // why routes are left out
+	reported bool     // a machine carries the warnings
 }
 
 // newOffer returns nil for a disabled Service. Its error continues a sentence that names the Service.
@@ -73,6 +75,14 @@ func (o *offer) warn(format string, args ...any) {
 	}
 }
 
+// sentence returns the first of some problems with the name of the Service, or "" if there are none.
+func (o *offer) sentence(problems []string) string {
+	if len(problems) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Service %s: %s", o.name(), strings.Join(problems[:min(len(problems), maxWarnings)], "; "))
+}
+
 // set applies one of the keys that only this source has.
 func (o *offer) set(name, value string) error {
 	word := strings.ToLower(strings.TrimSpace(value))
@@ -104,11 +114,13 @@ func (o *offer) setAddress(value string) error {
 // validate returns why the Service has nothing to publish.
 func (o *offer) validate() error {
 	const usePods = "or remove the key firebreak.address to publish its pods"
+	app := o.service.Metadata.Labels[appLabel]
 	spec := &o.service.Spec
 	ingress := o.service.Status.LoadBalancer.Ingress
 	switch {
-	case worker.AppName(o.service.Metadata.Labels[appLabel]) == "":
-		return errors.New("names no app: set its label firebreak.app=NAME")
+	case fleet.App(app).Check() != nil:
+		return fmt.Errorf("names no app with %q: set its label firebreak.app=%s, or to another name of a-z, 0-9, - and _",
+			app, cmp.Or(worker.AppName(app), "NAME"))
 	case spec.Type == "ExternalName":
 		return errors.New("is of the type ExternalName, and has no pods: remove its label firebreak.app")
 	case len(spec.Selector) == 0: // Kubernetes leaves the slices of a removed selector behind, and they go stale

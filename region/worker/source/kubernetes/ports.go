@@ -181,13 +181,20 @@ func (o *offer) checkRoutes(guessed bool) {
 	}
 	labels, errs := routecheck.Labels(o.settings.Routes, services)
 	for _, err := range errs {
+		o.refused = append(o.refused, err.Error())
+	}
+	if err := routecheck.Dotless(o.settings.Routes, services); err != nil {
 		o.warn("%v", err)
 	}
 	o.settings.Routes = nil
 	for _, label := range labels {
 		if guessed && label.Service == route.DefaultService {
-			o.warn("route %q: the app has several ports, and none is named http: add the annotation firebreak.port=PORT", label.Pattern.String())
+			o.refused = append(o.refused,
+				fmt.Sprintf("route %q: the app has several ports, and none is named http: add the annotation firebreak.port=PORT", label.Pattern))
 			continue
+		}
+		if !strings.Contains(label.Host, ".") {
+			label.Host += "." // or the daemon would warn for each pod
 		}
 		o.settings.Routes = append(o.settings.Routes, label.Pattern.String()+"="+label.Service)
 	}

@@ -122,7 +122,7 @@ func (n *namespace) groupByApp(namespace string) map[string]*app {
 	apps := map[string]*app{}
 	for _, name := range slices.Sorted(maps.Keys(n.objects[services])) {
 		service := n.objects[services][name]
-		key := worker.AppName(service.Metadata.Labels[appLabel])
+		key := service.Metadata.Labels[appLabel]
 		if apps[key] == nil {
 			apps[key] = &app{namespace: namespace, name: key}
 		}

@@ -24,14 +24,13 @@ func (e *entry) describe() []consulnomad.Registration {
 		}
 		r.Meta, r.Warnings = e.metaOf(in.block, in.service)
 		if len(r.Ports) > 0 {
-			name, warning := e.portName(in)
-			r.Ports[0].Name = name
-			r.Guessed = warning != ""
-			r.Warnings = append(r.Warnings, warning)
+			r.Ports[0].Name, r.Rival = e.portName(in)
 		}
 		if e.Namespace != "default" {
-			// A service's name has no dot. So the daemon sees two names if another maps to the same app.
-			r.Name += "." + e.Namespace
+			r.Name += "-" + e.Namespace
+		}
+		if strings.Contains(r.Name, "-") { // another name in another namespace could give the same
+			r.Origin = in.ServiceName + "." + e.Namespace
 		}
 		tasks := e.group.tasksOf(in.block)
 		if len(tasks) == 1 {
@@ -64,9 +63,9 @@ func (e *entry) machineID(in instance) string {
 
 // portName returns the name of an instance's port, which its meta may override. That is "http",
 // unless another port of the same app has a better claim to this name: then it is the port's label.
-// If no port has such a claim, all share the traffic, and there is a warning. The job decides this
-// rather than the registrations, which do not all appear at once.
-func (e *entry) portName(in instance) (name, warning string) {
+// If no port has such a claim, rival is the label of another. The job decides this rather than the
+// registrations, which do not all appear at once.
+func (e *entry) portName(in instance) (name, rival string) {
 	mine, _ := e.settingsOf(in.block, in.service)
 	if mine.Services[0].Name != "" || consulnomad.IsDefaultPort(in.block.PortLabel) {
 		return consulnomad.DefaultPort, ""
@@ -81,11 +80,10 @@ func (e *entry) portName(in instance) (name, warning string) {
 		case consulnomad.IsDefaultPort(cmp.Or(given, b.PortLabel)):
 			return e.expand(in.block.PortLabel, in.block, in.service), ""
 		case given == "":
-			warning = fmt.Sprintf(`the ports %.80q and %.80q are both published as "http": `+
-				`if they serve different things, set the meta key firebreak-service on one`, in.block.PortLabel, b.PortLabel)
+			rival = b.PortLabel
 		}
 	}
-	return consulnomad.DefaultPort, warning
+	return consulnomad.DefaultPort, rival
 }
 
 func (e *entry) settingsOf(b block, s service) (_ worker.Machine, published bool) {

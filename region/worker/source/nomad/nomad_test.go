@@ -98,7 +98,7 @@ func TestAnAllocationIsDescribed(t *testing.T) {
 	const web = "web-01234567 web web:1 "
 	for _, c := range []struct{ old, new, want string }{
 		{"unchanged", "", web + "runs: all checks pass"},
-		{`"default"`, `"shop"`, "web-01234567 web.shop web:1 runs: all checks pass"},
+		{`"default"`, `"shop"`, "web-01234567 web-shop web:1 runs: all checks pass"},
 		{`"run"`, `"stop"`, web + "terminates: all checks pass"}, // it is still registered
 		{`"ClientStatus": "running"`, `"ClientStatus": "complete"`, ""},
 		{`"State": "running"`, `"State": "pending"`, web + "runs: all checks pass"},
@@ -157,7 +157,7 @@ func TestAPortYieldsTheNameHTTPToAnotherOfItsApp(t *testing.T) {
 	for twin, want := range map[string]string{
 		`"Name": "web", "PortLabel": "http"`:                                        "metrics",
 		`"Name": "web", "PortLabel": "main", "Meta": {"firebreak-service": "http"}`: "metrics",
-		`"Name": "web", "PortLabel": "main"`:                                        "http, with a warning",
+		`"Name": "web", "PortLabel": "main"`:                                        "http, refused",
 		`"Name": "web", "PortLabel": "metrics"`:                                     "http",
 		`"Name": "api", "PortLabel": "http"`:                                        "http",
 		`"Name": "web", "PortLabel": "http", "Meta": {"firebreak-service": "old"}`:  "http",
@@ -169,8 +169,8 @@ func TestAPortYieldsTheNameHTTPToAnotherOfItsApp(t *testing.T) {
 		e := entryOf(edit(allocationJSON), edit(servicesJSON), resultsJSON) // the twin is not registered yet
 		m := new(source).converter.Machines(t.Context(), e.describe())[0]
 		got := m.Services[0].Name
-		if m.Ignored != "" {
-			got += ", with a warning"
+		if m.Err != nil {
+			got += ", refused"
 		}
 		if got != want {
 			t.Errorf("beside %s: got %s, want %s", twin, got, want)
@@ -300,13 +300,13 @@ func FuzzAnyAnswersAreDescribed(f *testing.F) {
 	})
 }
 
-func TestARouteMustChooseBetweenTwoPortsOfOneName(t *testing.T) {
-	for tag, want := range map[string]string{"blue": "[]", "firebreak.service=http": "[a.example]"} {
+func TestTwoPortsOfOneNameAreRefusedUntilOneIsChosen(t *testing.T) {
+	for tag, want := range map[string]string{"blue": "with firebreak.service=http", "firebreak.service=http": "<nil>"} {
 		edit := strings.NewReplacer("web-http", "web-main",
 			`"PortLabel": "http"`, `"PortLabel": "main", "Meta": {"firebreak-route": "a.example"}, "Tags": ["`+tag+`"]`,
 			`"Name": "mesh", "Provider": "consul"`, `"Name": "web", "PortLabel": "admin", "Provider": "nomad"`).Replace
 		m := new(source).converter.Machines(t.Context(), entryOf(edit(allocationJSON), edit(servicesJSON), resultsJSON).describe())[0]
-		if fmt.Sprint(m.Routes) != want || strings.Contains(m.Ignored, "add the tag firebreak.service=http") != (want == "[]") {
+		if !strings.Contains(fmt.Sprint(m.Err), want) {
 			t.Errorf("with the tag %s: got %+v", tag, m)
 		}
 	}
@@ -317,5 +317,21 @@ func TestTheOutputOfAFailedHTTPCheckStartsWithItsStatus(t *testing.T) {
 	in := instance{service: service{ServiceName: "web"}, block: block{Checks: []checkBlock{{Name: "up"}}}}
 	if got := e.checks(in)[0].Output; got != "HTTP 503: body" {
 		t.Errorf("the output is %q", got)
+	}
+}
+
+func TestANameThatAnotherNamespaceCouldGiveHasAnOrigin(t *testing.T) {
+	for _, c := range []struct{ namespace, name, meta, want string }{
+		{"default", "web", `{}`, "web "},
+		{"staging", "web", `{}`, "web-staging web.staging"},
+		{"default", "web-staging", `{}`, "web-staging web-staging.default"},
+		{"staging", "web", `{"firebreak-app": "web-staging"}`, "web-staging "},
+	} {
+		edit := strings.NewReplacer(`"default"`, `"`+c.namespace+`"`, `"web"`, `"`+c.name+`"`, "-web-", "-"+c.name+"-",
+			`"Checks"`, `"Meta": `+c.meta+`, "Checks"`).Replace
+		m := new(source).converter.Machines(t.Context(), entryOf(edit(allocationJSON), edit(servicesJSON), "{}").describe())[0]
+		if got := m.App + " " + m.Origin; got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
 	}
 }

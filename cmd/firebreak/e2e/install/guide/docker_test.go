@@ -89,6 +89,9 @@ func dockerScript(t *testing.T) string {
 	t.Helper()
 	var out strings.Builder
 	for _, b := range blocksOf(t, docker) {
+		if strings.Contains(b.Commands, "docker compose") { // these hosts have no Compose: see e2e/traffic/sources
+			continue
+		}
 		if strings.Contains(b.Commands, "--name web-1") {
 			out.WriteString("ssh root@iad-1 'bash -euxo pipefail -s' <<'END OF PAGE'\n")
 		}

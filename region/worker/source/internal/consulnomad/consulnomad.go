@@ -35,7 +35,8 @@ type Registration struct {
 	Warnings []string // for an alarm; each names its remedy
 
 	Private string // why it is published only if it opts in; empty if it need not
-	Guessed bool   // another registration's port may be the app's http, so a route must not lead there
+	Origin  string // see worker.Machine; it does not count if the settings name the app
+	Rival   string // another port of its allocation that would be its app's http too; it is left out then
 }
 
 // Weights are the weights of an instance while its checks pass, and while one warns.
@@ -63,7 +64,7 @@ func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.M
 	var host own.Host
 	warned := map[string]bool{}
 	for _, r := range all {
-		m := worker.Machine{ID: r.ID, App: r.Name, State: r.State, Boot: r.Boot, Image: r.Image}
+		m := worker.Machine{ID: r.ID, State: r.State, Boot: r.Boot, Image: r.Image}
 		tags, dropped := cleanTags(r.Tags)
 		m.Tags = tags
 		m.Health, m.Result, m.Output = worst(r.Checks)
@@ -76,8 +77,13 @@ func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.M
 			machines = append(machines, worker.Machine{ID: r.ID, Err: disabled})
 			continue
 		}
-		if r.Guessed {
-			dropGuessedRoutes(&m)
+		if m.App == "" {
+			m.App = r.Name
+			m.Origin = r.Origin
+		}
+		if err == nil && r.Rival != "" {
+			err = fmt.Errorf("requests could reach the wrong port, because its allocation has a service of the same name at the port %.80q: "+
+				"tag each service that takes requests with firebreak.service=http, and the others with firebreak.service=NAME", r.Rival)
 		}
 		m.Services = uniqueServices(m.Services)
 		m.Ignored = joinWarnings(slices.Concat([]string{m.Ignored, dropped}, r.Warnings))
@@ -102,12 +108,6 @@ func (r Registration) whyDisabled(enable bool) error {
 		return fmt.Errorf("%w, because %s: to publish it, add the tag firebreak.enable=true", worker.ErrDisabled, r.Private)
 	}
 	return nil
-}
-
-func dropGuessedRoutes(m *worker.Machine) {
-	if dropped := labelparser.DropDefaultRoutes(m); dropped != "" {
-		labelparser.Warn(m, fmt.Sprintf("route %.80q: it could lead to several ports: add the tag firebreak.service=http to this service", dropped))
-	}
 }
 
 // cleanTags returns the tags that are no settings, trimmed and sorted. Consul and Nomad accept any text,

@@ -9,7 +9,7 @@
 //	tags               separated by commas or spaces
 //	home_only          true keeps the machine from the proxies of other regions
 //	last_resort        false keeps all traffic from the machine while it fails or terminates
-//	check              as [check.Parse] reads it
+//	check              as [check.Parse] reads it, or none
 //	check.service, check.host, check.status, check.header.NAME,
 //	check.interval, check.timeout, check.passes, check.failures
 //
@@ -54,6 +54,7 @@ type Settings struct {
 	HomeOnly     bool
 	NoLastResort bool
 	Check        check.Check // valid, but the source must see that its Service exists
+	NoCheck      bool        // the key check says none
 	Ignored      string      // names the unknown keys
 }
 
@@ -93,7 +94,10 @@ func (s *Settings) set(name, value string) (err error) {
 		on, err = parseSwitch(value)
 		s.NoLastResort = !on
 	case "check":
-		s.Check, err = check.Parse(value)
+		s.NoCheck = value == "none"
+		if !s.NoCheck {
+			s.Check, err = check.Parse(value)
+		}
 	default:
 		err = s.setCheck(name, value)
 	}

@@ -1,10 +1,8 @@
 package labelparser
 
 import (
-	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
@@ -21,20 +19,6 @@ func (s *Settings) addRoutes(name, value string) {
 		}
 		s.Routes = append(s.Routes, text)
 	}
-}
-
-// DropDefaultRoutes removes the routes that name no service other than http, and returns one of them, or
-// "". A source calls it if it had to guess that service's port, because a guess must not become public.
-func DropDefaultRoutes(m *worker.Machine) (dropped string) {
-	m.Routes = slices.DeleteFunc(m.Routes, func(text string) bool {
-		label, err := route.ParseLabel(text)
-		if err != nil || label.Service != route.DefaultService {
-			return false
-		}
-		dropped = text
-		return true
-	})
-	return dropped
 }
 
 // Warn adds a text, which may be empty, to the alarm about a machine's settings.

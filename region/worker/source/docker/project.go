@@ -1,0 +1,121 @@
+package docker
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+)
+
+// member is a container of a Compose project.
+type member struct {
+	project  string
+	created  time.Time
+	together []string // the projects that its label firebreak.projects names
+}
+
+func memberOf(c *container) member {
+	if composeApp(c.Config.Labels) == "" {
+		return member{}
+	}
+	together := strings.Fields(strings.ReplaceAll(c.Config.Labels[prefix+"projects"], ",", " "))
+	return member{c.Config.Labels[composeProject], c.Created, together}
+}
+
+// admits reports whether m may share an app with o. The label must name both projects, so that it means
+// nothing in a copy of the Compose file that runs under a third name.
+func (m member) admits(o member) bool {
+	return m.project == o.project || slices.Contains(m.together, m.project) && slices.Contains(m.together, o.project)
+}
+
+// refusals has the containers that were refused because another project had their app. They stay refused
+// while they exist, also after a restart of the daemon. Otherwise the next deploy of that project would
+// make them the oldest, and hand them its app.
+type refusals struct {
+	path    string            // of the file; empty means none
+	holders map[string]string // by container id: the project that had the app; nil until the file is read
+	unsaved bool
+	err     error // of the last attempt to save
+}
+
+const maxRefusalsFile = 16 << 20
+
+func (r *refusals) load() error {
+	if r.holders != nil {
+		return nil
+	}
+	saved, err := statefile.ReadJSON[map[string]string](r.path, maxRefusalsFile)
+	if err != nil {
+		return fmt.Errorf("%w: remove the containers of refused Compose projects, and then this file", err)
+	}
+	r.holders = map[string]string{}
+	maps.Copy(r.holders, saved)
+	return nil
+}
+
+func (r *refusals) save() {
+	if !r.unsaved || r.path == "" {
+		return
+	}
+	text, _ := json.Marshal(r.holders)           // cannot fail for strings
+	_ = os.MkdirAll(filepath.Dir(r.path), 0o750) // the write reports a missing directory
+	r.unsaved = !statefile.File{Path: r.path, Report: func(err error) { r.err = err }}.Write(text)
+}
+
+// keepOnly forgets the containers that are not among all that exist.
+func (r *refusals) keepOnly(all []summary) {
+	for id := range r.holders {
+		if !slices.ContainsFunc(all, func(c summary) bool { return c.ID == id }) {
+			delete(r.holders, id)
+			r.unsaved = true
+		}
+	}
+}
+
+// judge gives each app to the project with its oldest container that is not refused, and refuses the others.
+func (r *refusals) judge(known map[string]*entry) {
+	var members []*entry
+	for id, e := range known {
+		if e.member.project != "" && e.app() != "" && r.holders[id] == "" {
+			members = append(members, e)
+		}
+	}
+	slices.SortFunc(members, func(a, b *entry) int {
+		return cmp.Or(a.member.created.Compare(b.member.created), cmp.Compare(a.id, b.id))
+	})
+	oldest := map[string]member{} // by app
+	for _, e := range members {
+		holder, taken := oldest[e.app()]
+		if !taken {
+			oldest[e.app()] = e.member
+		} else if !holder.admits(e.member) && !e.member.admits(holder) {
+			r.holders[e.id] = holder.project
+			r.unsaved = true
+		}
+	}
+}
+
+// explain returns why a container is refused, or nil.
+func (r *refusals) explain(e *entry) error {
+	holder := r.holders[e.id]
+	if holder == "" || e.app() == "" {
+		return nil
+	}
+	err := fmt.Errorf("the Compose project %[1]s had the app %[2]s before the project %[3]s: "+
+		"give %[3]s another app with the label firebreak.app; or, if both are to share the requests, add the label firebreak.projects=%[1]s,%[3]s; "+
+		"or, if %[1]s is gone for good, run 'docker compose -p %[3]s up -d --force-recreate'", holder, e.app(), e.member.project)
+	if r.err != nil {
+		return fmt.Errorf("%w; a restart of the daemon would forget this, so correct the key 'docker.data': %w", err, r.err)
+	}
+	return err
+}
+
+// app returns the app of a container, or "" if it cannot be published.
+func (e *entry) app() string { return cmp.Or(e.machine.App, e.onIPv6.App) }
