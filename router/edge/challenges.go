@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"path/filepath"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -18,13 +20,25 @@ func (e *Edge) prepareRelay() map[string]http.Handler {
 	if proxy.Kind != "caddy" || proxy.ACME == "" || proxy.HTTP == "" || proxy.HTTPS == "" {
 		return nil
 	}
-	cfg := acmerelay.PeersConfig{Routers: e.cfg.LearnedRouters.Or(e.cfg.Routers).Current, Exchange: e.exchangeAddresses}
+	cfg := acmerelay.PeersConfig{Routers: e.cfg.LearnedRouters.Or(e.cfg.Routers).Current, Exchange: e.exchangeAddresses, Logger: e.cfg.Logger}
+	if e.cfg.Data != "" {
+		cfg.File = filepath.Join(e.cfg.Data, "acme-peers.json")
+	}
 	if proxy.ACMEPeers != nil {
 		cfg.Names = append([]string{}, *proxy.ACMEPeers...)
 	}
-	e.peers = acmerelay.NewPeers(cfg)
+	e.peers = acmerelay.OpenPeers(cfg)
 	_, httpsPort, _ := net.SplitHostPort(proxy.HTTPS) // the configuration was checked
-	return map[string]http.Handler{"GET " + acmerelay.Path: acmerelay.NewRelay(e.peers.List, httpsPort)}
+	return map[string]http.Handler{"GET " + acmerelay.Path: acmerelay.NewRelay(e.challengePeers, httpsPort)}
+}
+
+// challengePeers returns the proxies that may answer a challenge for a host. The edge's own is among them,
+// because the user's default site may know the answer.
+func (e *Edge) challengePeers(ctx context.Context, host string) []string {
+	if !e.cfg.Proxy.Serves(strings.ToLower(host)) {
+		return []string{e.cfg.Proxy.HTTP}
+	}
+	return append(e.peers.List(ctx), e.cfg.Proxy.HTTP)
 }
 
 func (e *Edge) exchangeAddresses(ctx context.Context, router string) ([]*routerv1.AcmeEdge, error) {

@@ -32,7 +32,7 @@
 //
 // The folder internal has their helpers:
 //
-//	acmeorder   decides when Traefik orders a certificate
+//	acmeorder   decides when Caddy or Traefik orders a certificate
 //	acmerelay   passes a CA's challenges from one edge's Caddy to the others
 //	certdir     reads a directory of TLS certificates
 //	certwatch   warns of routes whose certificate is missing, or expires soon
@@ -247,6 +247,7 @@ func (e *Edge) openTemplates() (_ io.Closer, err error) {
 	cfg.Unit = e.proxyUnit()
 	cfg.DNS = e.Addresses().DNS
 	cfg.DNSDomain = e.cfg.DNSDomain
+	cfg.Data = e.cfg.Data
 	if e.peers != nil {
 		cfg.ChallengeRelay = e.Addresses().Admin
 	}

@@ -17,6 +17,7 @@ func (e *Edge) newCertificateWatcher() *certwatch.Watcher {
 			set, _ := e.templates.UserFiles()
 			return set
 		},
+		NotIssued: func() []string { return e.templates.NotIssued() },
 	})
 }
 

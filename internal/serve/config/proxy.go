@@ -23,6 +23,7 @@ type Proxy struct {
 	Domains          []string  `toml:"domains" doc:"serve only routes in these domains; empty means all"`
 	MaxForeignRoutes int       `toml:"max_foreign_routes,omitempty" doc:"routes that the edge takes from each region other than its home; 0 means 2000"`
 	ACME             string    `toml:"acme" doc:"directory URL of the ACME server for Caddy or Traefik; empty disables ACME"`
+	ACMELifetime     string    `toml:"acme_lifetime,omitempty" doc:"for Traefik, how long the CA's certificates last, in whole hours such as 24h; empty means 90 days; run 'firebreak join' after a change"`
 	ACMEPeers        *[]string `toml:"acme_peers,omitempty" doc:"names of the edges to which Caddy passes a challenge that it does not know; unset means all that joined with a token, [] none"`
 	Certificates     string    `toml:"certificates" doc:"directory of your own certificates"`
 	Settings         string    `toml:"settings" doc:"directory of your own settings for routes, in the proxy's language"`
@@ -62,6 +63,7 @@ func (p Proxy) check(f *findings) {
 	}
 	f.add("proxy.private", p.checkPrivate())
 	f.add("proxy.acme", p.checkACME())
+	f.add("proxy.acme_lifetime", p.checkLifetime())
 	f.add("proxy.certificates", checkProxyDirectory(p.Certificates))
 	f.add("proxy.settings", checkProxyDirectory(p.Settings))
 	if n := p.MaxForeignRoutes; n < 0 || n > route.MaxOfRegion {
@@ -113,6 +115,18 @@ func (p Proxy) checkACME() error {
 		return fmt.Errorf("%s does not speak ACME: use caddy or traefik, or put your own certificates in proxy.certificates", p.Kind)
 	case err != nil || u.Scheme != "https" || u.Host == "" || !isProxyWord(p.ACME):
 		return fmt.Errorf("%q: want the URL of an ACME directory, such as https://ca.example.com/directory", p.ACME)
+	}
+	return nil
+}
+
+func (p Proxy) checkLifetime() error {
+	d, err := time.ParseDuration(p.ACMELifetime)
+	switch {
+	case p.ACMELifetime == "":
+	case p.Kind != "traefik":
+		return errors.New("only Traefik must be told the lifetime of its certificates: remove this key")
+	case err != nil || d < time.Hour || d%time.Hour != 0:
+		return fmt.Errorf("%q: want whole hours, such as 24h", p.ACMELifetime)
 	}
 	return nil
 }

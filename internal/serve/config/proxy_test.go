@@ -20,6 +20,8 @@ func TestMistakesInProxyAreNamed(t *testing.T) {
 		caddy + "http = '10.0.0.1:80'\nprivate = '10.0.0.1:80'": "also a public listener",
 		caddy + "domains = ['*.example.com']":                   "includes all names below it",
 		caddy + "acme = 'on'":                                   "URL of an ACME directory",
+		caddy + "acme_lifetime = '24h'":                         "only Traefik",
+		"kind = 'traefik'\nacme_lifetime = '90m'":               "want whole hours",
 		"kind = 'nginx'\nacme = 'https://ca.test/dir'":          "does not speak ACME",
 		caddy + "certificates = 'certs'":                        "absolute path",
 		caddy + "settings = '/my settings'":                     "without spaces",

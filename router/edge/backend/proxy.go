@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
 const defaultIdle = 15 * time.Minute
@@ -18,6 +20,7 @@ type Proxy struct {
 	Domains          []string  // as in catalog.Config
 	MaxForeignRoutes int       // see ForeignLimit
 	ACME             string    // directory URL; empty for no ACME
+	ACMELifetime     string    // see Lifetime
 	ACMEPeers        *[]string // names of the edges that may answer a challenge; nil means all that have joined
 	Certificates     string    // directory; empty for none
 	Settings         string    // directory; empty for none
@@ -33,6 +36,15 @@ func (p Proxy) Idle() time.Duration {
 	}
 	return defaultIdle
 }
+
+// Lifetime returns how long the certificates from ACME last, or zero if the user has not said that.
+func (p Proxy) Lifetime() time.Duration {
+	lifetime, _ := time.ParseDuration(p.ACMELifetime) // an error gives zero
+	return lifetime
+}
+
+// Serves reports whether a host name is in the proxy's domains.
+func (p Proxy) Serves(host string) bool { return route.Edge{Domains: p.parsedDomains()}.Serves(host) }
 
 // Balancers returns the senders that may state the address, host and scheme of a client. Each range
 // appears once.

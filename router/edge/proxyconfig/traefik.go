@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"text/template"
+	"time"
 )
 
 // Traefik has what the static configuration of Traefik depends on.
@@ -12,6 +13,7 @@ type Traefik struct {
 	Directory                  string // has the output of the example traefik-routes
 	Storage                    string // the file in which Traefik keeps its certificates from ACME
 
+	Lifetime  time.Duration  // from proxy.acme_lifetime
 	Balancers []netip.Prefix // from proxy.trusted_balancers
 }
 
@@ -72,6 +74,9 @@ certificatesResolvers:
       caServer: "{{.ACME}}"
       storage: {{printf "%q" .Storage}}
       keyType: EC256
+      {{- with .Lifetime}}
+      certificatesDuration: {{printf "%.0f" .Hours}}
+      {{- end}}
       {{if .HTTP}}httpChallenge: {entryPoint: web}{{else}}tlsChallenge: {}{{end}}
 {{- end}}
 `

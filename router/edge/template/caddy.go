@@ -96,6 +96,7 @@ func (p *pass) caddy() (*Caddy, error) {
 		ChallengeRelay: cfg.ChallengeRelay,
 		pass:           p,
 	}
+	p.routing.caddy.HTTPS.Hosts = p.caddyOrders(p.routing.caddy.HTTPS.Hosts)
 	return p.routing.caddy, nil
 }
 

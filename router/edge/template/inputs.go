@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"text/template"
 	"time"
 
@@ -27,13 +28,13 @@ type inputs struct {
 	to          string          // the output file
 	rowsChanged chan<- struct{} // of size 1: a query has news
 
-	watched  map[string]watchedApp // the apps that the template names
-	queries  map[string]*query     // by statement and arguments
-	last     *pass                 // what the last rendering used
-	complete bool                  // a rendering has had complete answers
-	newFile  bool                  // Run has found no older file
-	imported map[string]bool       // the Kubernetes Services whose apps have had a usable answer
-	orders   *acmeorder.Schedule   // nil unless Run serves a Traefik with ACME
+	watched  map[string]watchedApp              // the apps that the template names
+	queries  map[string]*query                  // by statement and arguments
+	last     *pass                              // what the last rendering used
+	complete bool                               // a rendering has had complete answers
+	newFile  bool                               // Run has found no older file
+	imported map[string]bool                    // the Kubernetes Services whose apps have had a usable answer
+	orders   atomic.Pointer[acmeorder.Schedule] // nil unless Run serves a proxy with ACME; other goroutines read it
 	scanner  mention.Scanner
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-	"github.com/firebreak-dev/firebreak/router/edge/internal/acmeorder"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
@@ -70,12 +69,7 @@ func (j *job) run(ctx context.Context) {
 	defer j.close()
 	var schedules sync.WaitGroup
 	defer schedules.Wait()
-	if proxy := j.cfg.Proxy; proxy.Kind == "traefik" && proxy.HTTPS != "" && proxy.ACME != "" {
-		for _, t := range j.targets {
-			t.inputs.orders = acmeorder.New(acmeorder.Listener(proxy.HTTPS), acmeorder.LookupInDNS, j.wake)
-			schedules.Go(func() { t.inputs.orders.Run(ctx) })
-		}
-	}
+	j.runSchedules(ctx, &schedules)
 	if j.cfg.Booting {
 		j.startsUntil = time.Now().Add(proxyStartsWithin)
 	}
@@ -207,6 +201,7 @@ func (j *job) render(ctx context.Context, seen *snapshot) ([]*change, []error) {
 	for i, t := range j.targets {
 		changes[i], errs[i] = t.render(ctx, seen)
 	}
+	j.publishUserFiles() // before the first order: other edges pass challenges only to an edge that has reported them
 	return changes, errs
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/acmeorder"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certdir"
 )
 
@@ -18,6 +19,7 @@ import (
 type routing struct {
 	table        *route.Table // of sites
 	sites        []Site
+	plan         acmeorder.Plan // for the sites
 	caddy        *Caddy
 	private      map[string]backend.Pool        // by app
 	indexes      map[string]*endpoint.HostIndex // by app
@@ -57,6 +59,7 @@ func (p *pass) sites() ([]Site, error) {
 		}
 		p.routing.sites = append(p.routing.sites, site)
 	}
+	p.routing.plan = p.planOrders(p.routing.sites)
 	return p.routing.sites, nil
 }
 

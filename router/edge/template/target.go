@@ -57,6 +57,9 @@ func (t *target) render(ctx context.Context, seen *snapshot) (*change, error) {
 		return nil, t.print(text)
 	}
 	c, err := newChange(t.Spec, text)
+	if orders := t.inputs.orders.Load(); err == nil && orders != nil && c.needed() && orders.Withdraw(ctx) {
+		return t.render(ctx, seen)
+	}
 	if err != nil || c.needed() {
 		return c, err
 	}
@@ -80,6 +83,9 @@ func (t *target) print(text []byte) error {
 // setCurrent records that the proxy has the last text.
 func (t *target) setCurrent(written bool) {
 	t.wasCurrent.Store(true)
+	if orders := t.inputs.orders.Load(); orders != nil {
+		orders.Written()
+	}
 	if !written {
 		t.metrics.unchanged.Inc()
 		return

@@ -65,6 +65,7 @@ type Config struct {
 	DNS       string        // IP:port of the edge's DNS server; empty for none
 	DNSDomain string        // empty means firebreak.internal
 
+	Data           string // the edge's data directory; empty for none
 	ChallengeRelay string // host:port to which Caddy passes unknown ACME challenges; empty for none
 }
 

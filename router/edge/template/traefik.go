@@ -70,8 +70,7 @@ func (p *pass) traefik() (Traefik, error) {
 	if proxy.HTTP != "" {
 		out.Redirects = traefikRedirects(slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return !isSecure(s, proxy) }))
 	}
-	var orders map[string]bool
-	orders, out.OrderMarker = p.traefikOrders(sites)
+	out.OrderMarker = p.routing.plan.Marker
 	exceptions := traefikExceptions(sites)
 	names := map[string][]string{} // by settings
 	for _, s := range sites {
@@ -94,30 +93,11 @@ func (p *pass) traefik() (Traefik, error) {
 			rule := strings.Join(append([]string{host}, paths[r.Path]...), " && ")
 			out.Routers = append(out.Routers, TraefikRouter{
 				Name: r.Name(), Pool: r.Pool(), Wildcard: s.Wildcard(),
-				Orders: orders[s.Host] && !r.Closed, Secure: secure, Middlewares: names[r.Settings], Rule: rule,
+				Orders: p.routing.plan.Orders[s.Host] && !r.Closed, Secure: secure, Middlewares: names[r.Settings], Rule: rule,
 			})
 		}
 	}
 	return out, nil
-}
-
-// traefikOrders returns the hosts that get the certificate resolver now. Without a schedule, those are
-// all that have an open route and no certificate from the directory.
-func (p *pass) traefikOrders(sites []Site) (orders map[string]bool, marker string) {
-	var hosts []string
-	orders = map[string]bool{}
-	for _, s := range sites {
-		open := slices.ContainsFunc(s.Routes, func(r Route) bool { return !r.Closed })
-		if open && s.Certificate == nil && isSecure(s, p.inputs.cfg.Proxy) {
-			hosts = append(hosts, s.Host)
-			orders[s.Host] = true
-		}
-	}
-	if p.inputs.orders == nil || p.missing != nil {
-		return orders, ""
-	}
-	plan := p.inputs.orders.Plan(hosts)
-	return plan.Orders, plan.Marker()
 }
 
 // traefikRemovals keeps the headers that Traefik sets itself. It would not replace those of a balancer.

@@ -36,7 +36,7 @@ func (p *Plan) prepareTraefik(ctx context.Context) error {
 	}
 	proxy := p.Edge.Proxy
 	wanted := proxyconfig.TraefikStatic(proxyconfig.Traefik{
-		HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, Private: proxy.Private, ACME: proxy.ACME,
+		HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, Private: proxy.Private, ACME: proxy.ACME, Lifetime: backend.Proxy(proxy).Lifetime(),
 		Directory: filepath.Dir(p.template.To), Storage: "/var/lib/traefik/acme.json", Balancers: backend.Proxy(proxy).Balancers(),
 	})
 	static := traefikStatic(p.layout)
@@ -86,6 +86,10 @@ func (p *Plan) adoptTraefik(path, wanted string) error {
 	}
 	if proxy.Private != "" && lookUp(static, private) != proxy.Private { // another address might be public
 		missing = append(missing, private)
+	}
+	const duration = "certificatesResolvers.firebreak.acme.certificatesDuration"
+	if hours := backend.Proxy(proxy).Lifetime().Hours(); hours > 0 && proxy.ACME != "" && fmt.Sprint(lookUp(static, duration)) != fmt.Sprint(hours) {
+		missing = append(missing, duration)
 	}
 	for _, key := range []string{"entryPoints.web.reusePort", "entryPoints.firebreak-private.reusePort"} {
 		if reuses, _ := lookUp(static, key).(bool); !reuses && overlap(proxy.HTTP, proxy.Private) {

@@ -3,6 +3,7 @@ package acmeorder
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
 	"net/http"
@@ -10,49 +11,60 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 )
 
-const timeout = 5 * time.Second // of each question
+const timeout = 5 * time.Second // of a question
 
-// Traefik answers questions about the running proxy.
-type Traefik interface {
-	// Loaded reports whether its configuration has a marker, and whether it runs at all.
+// Network answers questions about the running proxy and about DNS.
+type Network interface {
+	// Certificate returns the certificate that the proxy shows for a name, or nil if it refuses the name. An
+	// error means that the proxy has not answered.
+	Certificate(ctx context.Context, host string) (*x509.Certificate, error)
+	// Loaded reports whether Traefik's configuration has a marker, and whether it runs at all.
 	Loaded(ctx context.Context, marker string) (loaded, runs bool)
-	HasCertificate(ctx context.Context, host string) bool
+	// Addresses returns the addresses of a name as one text, or "" if it has none or DNS fails.
+	Addresses(ctx context.Context, host string) string
 }
 
-// Lookup returns the addresses of a name as one text, or "" if it has none or DNS fails.
-type Lookup func(ctx context.Context, host string) string
-
-// LookupInDNS is a Lookup that uses the host's resolver.
-func LookupInDNS(ctx context.Context, host string) string {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	addresses, _ := net.DefaultResolver.LookupHost(ctx, host+".") // an error gives no addresses
-	slices.Sort(addresses)
-	return strings.Join(addresses, " ")
-}
-
-// Listener is the address of Traefik's entry point for HTTPS on this host. It implements Traefik.
+// Listener is the [IP]:port at which the edge's own proxy serves HTTPS. For an empty or unspecified IP,
+// package net dials this host. It implements Network.
 type Listener string
 
-// dial verifies no certificate, because the questions are about certificates that are missing.
-func (l Listener) dial(ctx context.Context, host string) (net.Conn, error) {
-	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: timeout}, Config: &tls.Config{ServerName: host, InsecureSkipVerify: true}}
-	return dialer.DialContext(ctx, "tcp", string(l))
+// Certificate makes a handshake. That sends no request, and orders no certificate.
+func (l Listener) Certificate(ctx context.Context, host string) (leaf *x509.Certificate, _ error) {
+	dialer := tls.Dialer{Config: &tls.Config{
+		ServerName:         host,
+		InsecureSkipVerify: true, // the CA may be private, and nothing is sent
+		// The handshake may fail later, if the proxy demands a client's certificate.
+		VerifyConnection: func(s tls.ConnectionState) error {
+			leaf = s.PeerCertificates[0]
+			return nil
+		},
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", string(l))
+	if err == nil {
+		_ = conn.Close() // the certificate is known
+	}
+	if leaf != nil || rpc.IsAlert(err) {
+		return leaf, nil
+	}
+	return nil, err
 }
 
 // Loaded requests the marker.
 func (l Listener) Loaded(ctx context.Context, marker string) (loaded, runs bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	transport := &http.Transport{
-		DisableKeepAlives: true,
-		DialTLSContext:    func(ctx context.Context, _, _ string) (net.Conn, error) { return l.dial(ctx, marker) },
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, "https://"+marker+"/", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, "https://"+string(l)+"/", nil)
 	if err != nil {
 		return false, true
+	}
+	req.Host = marker
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{ServerName: marker, InsecureSkipVerify: true}, // the marker has no certificate
 	}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
@@ -62,12 +74,11 @@ func (l Listener) Loaded(ctx context.Context, marker string) (loaded, runs bool)
 	return resp.StatusCode == http.StatusTeapot, true
 }
 
-// HasCertificate reports whether a handshake gives a certificate for the name, and not Traefik's default.
-func (l Listener) HasCertificate(ctx context.Context, host string) bool {
-	conn, err := l.dial(ctx, host)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].VerifyHostname(host) == nil
+// Addresses asks the host's resolver.
+func (Listener) Addresses(ctx context.Context, host string) string {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	addresses, _ := net.DefaultResolver.LookupHost(ctx, host+".") // an error gives no addresses
+	slices.Sort(addresses)
+	return strings.Join(addresses, " ")
 }

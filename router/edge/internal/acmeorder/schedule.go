@@ -1,232 +1,212 @@
-// Package acmeorder decides when Traefik orders a certificate for a host name.
+// Package acmeorder decides when Caddy or Traefik orders a certificate for a host name.
 //
-// Traefik orders whenever its configuration changes, and at no other time. So each change of a machine
-// would repeat a failed order, until the CA blocks the name, and a quiet edge would never try again. A
-// Schedule therefore takes a name's certificate resolver out of the configuration once Traefik has loaded
-// it. It puts the resolver back when the name's addresses change, when a pause has passed, and for good
-// when the name has its certificate.
+// Both order a missing certificate again whenever their configuration changes. So a busy edge would repeat
+// a failed order until the CA blocks the name. A Schedule therefore says which names the configuration may
+// ask certificates for:
+//
+//   - A name that has a certificate stays, so the proxy renews it without the edge.
+//   - A name that has none enters when its order is due, and the edge's budget allows it.
+//   - It leaves with the next change. It returns after a pause, or when its addresses change.
+//
+// The proxy keeps the certificates, so the Schedule makes TLS handshakes with it to see them.
 package acmeorder
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
+	"log/slog"
+	"os"
+	"regexp"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
 const (
-	// Let's Encrypt allows five failures an hour for a name, and blocks a name that fails hourly for weeks.
-	firstPause  = time.Minute
-	pauseFactor = 4
-	maxPause    = 6 * time.Hour
-	maxAnswers  = 3 // different DNS answers that count; some names change theirs all the time
-
-	askEvery   = 500 * time.Millisecond // whether Traefik has loaded an order
-	loadWithin = time.Minute            // then it counts as loaded: the user's settings may hide the marker
-
-	checkEvery     = 15 * time.Second // between two rounds of checks
-	checksPerRound = 200
-	checksAtOnce   = 8
-
-	maxUnlisted = 1000 // names that are remembered without a route, so that a crashing app causes no orders
+	maxUnlisted = 1000     // names that are remembered without a route, so that a crashing app causes no orders
+	maxFile     = 64 << 20 // bytes
 )
 
-// Plan is what Traefik's configuration must say.
-type Plan struct {
-	Orders map[string]bool // the names whose routers have the certificate resolver
-	serial int64           // grows with each order
+var hostPattern = regexp.MustCompile(`[\w.-]+`)
+
+// Config configures a Schedule.
+type Config struct {
+	Proxy   backend.Proxy // a Caddy or Traefik with ACME
+	Network Network
+	Output  string // path of the proxy's configuration
+	File    string // keeps the schedule over a restart; empty for none
+	Changed func() // is called when the configuration needs a new Plan
+	Logger  *slog.Logger
 }
 
-// Marker returns a host name that Traefik must answer with status 418 once it has loaded the plan.
-func (p Plan) Marker() string { return fmt.Sprintf("order-%d.firebreak.invalid", p.serial) }
+// Host is a name that needs a certificate from ACME.
+type Host struct {
+	Name   string
+	AtHome bool // the edge's home has one of its routes
+	Open   bool // one of its routes is served; otherwise nobody misses the certificate
+}
 
-type state int
+// Plan is what the proxy's configuration must say.
+type Plan struct {
+	Orders map[string]bool // for each name, whether the proxy may ask the CA
+	// Marker is a host name that changes with each order, so that the configuration does too. Traefik must
+	// answer it with status 418.
+	Marker string
+}
 
-const (
-	ordering  state = iota // Traefik has not yet loaded the name's resolver
-	waiting                // it has, and no certificate was seen since
-	certified              // the resolver stays, so Traefik orders again if it loses its storage
-)
-
-type name struct {
-	state   state
-	since   time.Time     // of the state
-	serial  int64         // of the first Plan that has its last order
-	pause   time.Duration // between the last order and the next
-	checked time.Time     // zero for never
-	answers []string      // what DNS has answered so far
+// saved is the content of Config.File.
+type saved struct {
+	CA     string           `json:"ca"`
+	Serial int64            `json:"serial"` // grows with each order
+	Budget budget           `json:"budget"`
+	Names  map[string]*name `json:"names"`
 }
 
 // Schedule is safe for concurrent use.
 type Schedule struct {
-	traefik Traefik
-	lookup  Lookup
-	changed func()
+	// Set by Open, then constant.
+	cfg     Config
+	reloads bool            // the proxy is Caddy, whose reloads cancel the orders in progress
+	earlier map[string]bool // the words of Config.Output at the start
+	unsaved chan struct{}   // of size 1
 
-	mu     sync.Mutex
-	names  map[string]*name
-	listed []string // the argument of the last call of Plan
-	given  Plan     // its result
-	serial int64    // of the next Plan
+	mu sync.Mutex
+	saved
+	listed []Host // the argument of the last call of Plan
 }
 
-// New returns a Schedule. Run calls changed when the configuration needs a new Plan.
-func New(traefik Traefik, lookup Lookup, changed func()) *Schedule {
-	return &Schedule{traefik: traefik, lookup: lookup, changed: changed, names: map[string]*name{}, serial: time.Now().UnixMilli()}
+// Open returns a Schedule that continues the saved one.
+func Open(cfg Config) *Schedule {
+	s := &Schedule{cfg: cfg, reloads: cfg.Proxy.Kind == "caddy", earlier: map[string]bool{}, unsaved: make(chan struct{}, 1)}
+	var err error
+	if s.saved, err = statefile.ReadJSON[saved](cfg.File, maxFile); err != nil {
+		cfg.Logger.Warn("cannot read the schedule of certificate orders, so it begins anew", "path", cfg.File, "err", err)
+	}
+	if s.CA != cfg.Proxy.ACME || s.Names == nil {
+		s.saved = saved{CA: cfg.Proxy.ACME, Serial: time.Now().UnixMilli(), Names: map[string]*name{}}
+	}
+	text, _ := os.ReadFile(cfg.Output) // a new edge has none
+	for _, word := range hostPattern.FindAllString(string(text), -1) {
+		s.earlier[word] = true
+	}
+	return s
 }
 
-// Plan takes all names that need a certificate from ACME. A new name is ordered at once.
-func (s *Schedule) Plan(hosts []string) Plan {
+// Plan takes all names that need a certificate from ACME, and begins the orders that are due.
+func (s *Schedule) Plan(hosts []Host) Plan {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.listed = hosts
-	current := make(map[string]*name, len(hosts))
+	now := time.Now()
+	if hasNew := s.list(hosts); hasNew || !s.mayCancel(now) {
+		for _, host := range s.due(now) {
+			s.Names[host.Name].order(now)
+			s.Budget.Spent++
+			s.Serial++
+			wakeup.Send(s.unsaved)
+		}
+	}
+	p := Plan{Orders: map[string]bool{}, Marker: s.marker()}
 	for _, host := range hosts {
-		if s.names[host] == nil {
-			s.names[host] = &name{}
-			s.order(s.names[host], firstPause)
-		}
-		current[host] = s.names[host]
-	}
-	if len(s.names) > len(current)+maxUnlisted {
-		s.names = current
-	}
-	s.given = s.plan()
-	return s.given
-}
-
-func (s *Schedule) plan() Plan {
-	p := Plan{Orders: map[string]bool{}, serial: s.serial}
-	for _, host := range s.listed {
-		if s.names[host].state != waiting {
-			p.Orders[host] = true
-		}
+		p.Orders[host.Name] = s.Names[host.Name].State != waiting
 	}
 	return p
 }
 
-func (s *Schedule) order(n *name, pause time.Duration) {
-	s.serial++
-	n.state = ordering
-	n.since = time.Now()
-	n.serial = s.serial
-	n.pause = pause
-}
+func (s *Schedule) marker() string { return fmt.Sprintf("order-%d.firebreak.invalid", s.Serial) }
 
-// Run follows the orders until ctx ends.
-func (s *Schedule) Run(ctx context.Context) {
-	var loops sync.WaitGroup
-	loops.Go(func() { every(ctx, askEvery, s.confirmOrders) })
-	loops.Go(func() { every(ctx, checkEvery, s.checkNames) })
-	loops.Wait()
-}
-
-func every(ctx context.Context, pause time.Duration, do func(context.Context)) {
-	for backoff.Wait(ctx, pause) == nil {
-		do(ctx)
+// list replaces the listed names, and reports whether one of them is new. The caller holds mu.
+func (s *Schedule) list(hosts []Host) (hasNew bool) {
+	s.listed = hosts
+	current := make(map[string]*name, len(hosts))
+	for _, host := range hosts {
+		if s.Names[host.Name] == nil {
+			hasNew = true
+			s.Names[host.Name] = &name{State: waiting, Fresh: true}
+			if s.earlier[host.Name] { // it may have a certificate, which Caddy serves only while the name stays
+				s.Names[host.Name].State = loaded
+			}
+			wakeup.Send(s.unsaved)
+		}
+		current[host.Name] = s.Names[host.Name]
 	}
+	if len(s.Names) > len(current)+maxUnlisted {
+		s.Names = current
+	}
+	return hasNew
 }
 
 // in returns the listed names in a state. The caller holds mu.
 func (s *Schedule) in(wanted state) (hosts []string) {
 	for _, host := range s.listed {
-		if s.names[host].state == wanted {
-			hosts = append(hosts, host)
+		if s.Names[host.Name].State == wanted {
+			hosts = append(hosts, host.Name)
 		}
 	}
 	return hosts
 }
 
-// confirmOrders lets the names wait whose orders Traefik has loaded. A single resolver may stay until the
-// next change, and usually has its certificate by then. Several must go at once, because each new
-// certificate makes Traefik repeat the other orders.
-func (s *Schedule) confirmOrders(ctx context.Context) {
-	s.mu.Lock()
-	given := s.given
-	hosts := slices.DeleteFunc(s.in(ordering), func(host string) bool { return s.names[host].serial > given.serial })
-	s.mu.Unlock()
-	if len(hosts) == 0 {
-		return
+// Written tells the Schedule that the configuration with the last Plan is in place, and that a reload has
+// succeeded if the proxy needs one.
+func (s *Schedule) Written() {
+	if !s.reloads {
+		return // see confirmOrders
 	}
-	loaded, runs := s.traefik.Loaded(ctx, given.Marker())
-	if s.confirm(hosts, loaded, runs) > 1 {
-		s.changed()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, host := range s.in(ordering) {
+		s.Names[host].enter(loaded, time.Now())
+		wakeup.Send(s.unsaved)
 	}
 }
 
-// confirm applies Traefik's answer to names that are ordering, and returns how many of them wait now.
-func (s *Schedule) confirm(hosts []string, loaded, runs bool) (confirmed int) {
+// Withdraw takes out the names whose orders a change of the configuration would repeat. Call it before each
+// change. If it returns true, the configuration needs a new Plan.
+func (s *Schedule) Withdraw(ctx context.Context) (withdrawn bool) {
+	s.mu.Lock()
+	hosts := s.in(loaded)
+	s.mu.Unlock()
+	s.shakeHands(ctx, hosts, func(n *name) {
+		if n.State == loaded { // so the proxy has just shown no certificate
+			n.State = waiting
+			n.Cut = s.reloads && !n.Cut && time.Since(n.Ordered) < orderTakes
+			withdrawn = true
+			wakeup.Send(s.unsaved)
+		}
+	})
+	return withdrawn
+}
+
+// NotIssued returns the names that have long lacked a certificate or its renewal, the home's first.
+func (s *Schedule) NotIssued() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, host := range hosts {
-		switch n := s.names[host]; {
-		case n == nil:
-		case !runs:
-			n.since = time.Now()
-		case loaded || time.Since(n.since) >= loadWithin:
-			n.state = waiting
-			n.since = time.Now()
-			confirmed++
+	names := map[bool][]string{}
+	for _, host := range s.listed {
+		if host.Open && s.Names[host.Name].failing {
+			names[host.AtHome] = append(names[host.AtHome], host.Name)
 		}
 	}
-	return confirmed
+	return append(names[true], names[false]...)
 }
 
-// checkNames checks the waiting names in turn.
-func (s *Schedule) checkNames(ctx context.Context) {
-	s.mu.Lock()
-	hosts := s.in(waiting)
-	slices.SortStableFunc(hosts, func(a, b string) int { return s.names[a].checked.Compare(s.names[b].checked) })
-	s.mu.Unlock()
-
-	var checks errgroup.Group
-	checks.SetLimit(checksAtOnce)
-	for _, host := range hosts[:min(len(hosts), checksPerRound)] {
-		checks.Go(func() error {
-			if s.traefik.HasCertificate(ctx, host) {
-				s.record(host, true, "")
-			} else {
-				s.record(host, false, s.lookup(ctx, host))
-			}
-			return nil
-		})
+// save keeps Config.File up to date until ctx ends.
+func (s *Schedule) save(ctx context.Context) {
+	file := statefile.File{Path: s.cfg.File, Report: func(err error) {
+		if err != nil {
+			s.cfg.Logger.Warn("cannot save the schedule of certificate orders", "path", s.cfg.File, "err", err)
+		}
+	}}
+	saver := statefile.Saver{File: file, Wake: s.unsaved, Content: func(bool) []byte {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		data, _ := json.Marshal(s.saved) // it has only plain values
+		return data
+	}}
+	if file.Path != "" {
+		_ = saver.Run(ctx) // it returns nil
 	}
-	_ = checks.Wait() // no check returns an error
-
-	s.mu.Lock()
-	now := s.plan()
-	differs := len(s.listed) > 0 && (now.serial != s.given.serial || !maps.Equal(now.Orders, s.given.Orders))
-	s.mu.Unlock()
-	if differs {
-		s.changed()
-	}
-}
-
-// record applies the result of a check.
-func (s *Schedule) record(host string, hasCertificate bool, answer string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.names[host]
-	if n == nil || n.state != waiting {
-		return
-	}
-	isNew := answer != "" && len(n.answers) < maxAnswers && !slices.Contains(n.answers, answer)
-	if isNew {
-		n.answers = append(n.answers, answer)
-	}
-	switch {
-	case hasCertificate:
-		n.state = certified
-	case isNew && !n.checked.IsZero(): // the first answer is probably the one with which the order failed
-		s.order(n, firstPause*pauseFactor)
-	case time.Since(n.since) >= n.pause:
-		s.order(n, min(n.pause*pauseFactor, maxPause))
-	}
-	n.checked = time.Now()
 }

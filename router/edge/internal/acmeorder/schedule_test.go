@@ -1,141 +1,53 @@
 package acmeorder_test
 
 import (
-	"context"
 	"fmt"
-	"maps"
-	"slices"
-	"sync"
+	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/router/edge/internal/acmeorder"
 )
 
-const shop = "shop.example.com"
-
-// world is an edge's file, a Traefik that orders at each change of that file, and DNS.
-type world struct {
-	schedule *acmeorder.Schedule
-	begun    time.Time
-
-	mu           sync.Mutex
-	hosts        []string
-	file         acmeorder.Plan
-	stopped      bool              // Traefik does not run
-	hidesMarker  bool              // Traefik runs, but never answers the marker
-	dns          map[string]string // an order succeeds if the answer is "right"
-	certificates map[string]bool
-	orders       map[string][]time.Duration // since begun
-	lookups      int
-}
-
-// inWorld runs a test in fake time, with the route shop.
-func inWorld(t *testing.T, prepare func(*world), test func(*testing.T, *world)) {
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{begun: time.Now(), hosts: []string{shop}}
-		w.dns = map[string]string{}
-		w.certificates = map[string]bool{}
-		w.orders = map[string][]time.Duration{}
-		w.schedule = acmeorder.New(w, w.lookup, func() { w.render(false) })
-		prepare(w)
-		w.render(true)
-		go w.schedule.Run(t.Context())
-		test(t, w)
-	})
-}
-
-func (w *world) set(change func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	change()
-}
-
-func (w *world) render(machinesChanged bool) {
-	w.set(func() {
-		before := w.file
-		w.file = w.schedule.Plan(w.hosts)
-		if w.stopped || !machinesChanged && before.Marker() == w.file.Marker() && maps.Equal(before.Orders, w.file.Orders) {
-			return
-		}
-		for host := range w.file.Orders {
-			if !w.certificates[host] {
-				w.orders[host] = append(w.orders[host], time.Since(w.begun))
-				w.certificates[host] = w.dns[host] == "right"
+func TestAFailedOrderIsRepeatedAfterPausesAndNotAtOtherChanges(t *testing.T) {
+	for kind, minutes := range map[string][]int{"traefik": {0, 1, 4, 16, 64, 256, 360}, "caddy": {0, 1, 16, 64, 256, 360}} {
+		inWorld(t, kind, nothing, func(t *testing.T, w *world) {
+			for range 6 {
+				time.Sleep(time.Second)
+				w.render(true)
 			}
-		}
-	})
-}
-
-func (w *world) Loaded(_ context.Context, marker string) (loaded, runs bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return !w.stopped && !w.hidesMarker && marker == w.file.Marker(), !w.stopped
-}
-
-func (w *world) HasCertificate(_ context.Context, host string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return !w.stopped && w.certificates[host]
-}
-
-func (w *world) lookup(_ context.Context, host string) string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lookups++
-	return w.dns[host]
-}
-
-// changeMachines changes the file every 5 s for a time, and never at the moment of a check.
-func (w *world) changeMachines(during time.Duration) {
-	for range during / (5 * time.Second) {
-		time.Sleep(2 * time.Second)
-		w.render(true)
-		time.Sleep(3 * time.Second)
+			w.changeOthers(12 * time.Hour)
+			w.wantOrders(t, minutes...)
+		})
 	}
 }
 
-// wantOrders checks how many whole minutes have passed before each order, since the last one.
-func (w *world) wantOrders(t *testing.T, minutes ...int) {
-	t.Helper()
-	var got []int
-	w.set(func() {
-		var last time.Duration
-		for _, at := range w.orders[shop] {
-			got = append(got, int((at-last)/time.Minute))
-			last = at
-		}
-	})
-	if diff := cmp.Diff(minutes, got); diff != "" {
-		t.Errorf("minutes between the orders (-want +got):\n%s", diff)
-	}
-}
-
-func nothing(*world) {}
-
-func TestAFailedOrderIsRepeatedAfterPausesAndNotAtChangesOfMachines(t *testing.T) {
-	inWorld(t, nothing, func(t *testing.T, w *world) {
-		w.changeMachines(12 * time.Hour)
-		w.wantOrders(t, 0, 1, 4, 16, 64, 256, 360)
+func TestAFailedOrderDoesNotReloadAQuietCaddy(t *testing.T) {
+	inWorld(t, "caddy", nothing, func(t *testing.T, w *world) {
+		time.Sleep(5 * time.Hour)
+		w.set(func() {
+			if w.writes != 1 {
+				t.Errorf("%d reloads", w.writes)
+			}
+		})
 	})
 }
 
 func TestAQuietEdgeOrdersSoonAfterDNSIsRight(t *testing.T) {
 	for _, before := range []string{"", "wrong"} {
-		inWorld(t, func(w *world) { w.dns[shop] = before }, func(t *testing.T, w *world) {
+		inBothWorlds(t, func(w *world) { w.dns[shop] = before }, func(t *testing.T, w *world) {
 			time.Sleep(10*time.Minute + 50*time.Second)
 			w.set(func() { w.dns[shop] = "right" })
-			time.Sleep(time.Hour)
-			w.wantOrders(t, 0, 1, 4, 5)
+			time.Sleep(25 * time.Second)
+			if !w.serves(shop) {
+				t.Error("no certificate")
+			}
 		})
 	}
 }
 
 func TestAnAnswerThatKeepsChangingCausesFewOrders(t *testing.T) {
-	inWorld(t, nothing, func(t *testing.T, w *world) {
+	inWorld(t, "traefik", nothing, func(t *testing.T, w *world) {
 		for i := range 360 {
 			w.set(func() { w.dns[shop] = fmt.Sprint(i) })
 			time.Sleep(10*time.Second + time.Millisecond)
@@ -144,41 +56,76 @@ func TestAnAnswerThatKeepsChangingCausesFewOrders(t *testing.T) {
 	})
 }
 
-func TestTraefikOrdersAtOnceAfterLosingItsStorage(t *testing.T) {
-	inWorld(t, func(w *world) { w.dns[shop] = "right" }, func(t *testing.T, w *world) {
-		w.changeMachines(10 * time.Second) // takes the resolver out
-		time.Sleep(time.Hour)
-		w.set(func() {
-			if !w.file.Orders[shop] || w.lookups > 0 {
-				t.Errorf("the file has %v after %d lookups", w.file, w.lookups)
-			}
-		})
+func TestAnOrderThatAReloadHasCancelledIsRepeatedSoon(t *testing.T) {
+	inWorld(t, "caddy", func(w *world) { w.dns[shop] = "right" }, func(t *testing.T, w *world) {
+		time.Sleep(2 * time.Second)
+		second := w.add(1, true, "right")
+		w.render(true)
+		time.Sleep(25 * time.Second)
+		if !w.serves(shop) || !w.serves(second) || w.allOrders() != 3 {
+			t.Errorf("after %d orders, a certificate is missing", w.allOrders())
+		}
 	})
 }
 
-func TestAnOrderWaitsUntilTraefikRuns(t *testing.T) {
-	inWorld(t, func(w *world) { w.stopped = true }, func(t *testing.T, w *world) {
-		w.changeMachines(10 * time.Minute)
-		synctest.Wait()
+func TestACertificateSurvivesAReloadBeforeItsCheck(t *testing.T) {
+	inWorld(t, "caddy", func(w *world) { w.dns[shop] = "right" }, func(t *testing.T, w *world) {
+		time.Sleep(orderTakes)
+		w.render(true)
+		if !w.serves(shop) {
+			t.Error("the name has left the file")
+		}
+	})
+}
+
+func TestAProxyThatHasLostItsStorageOrdersAtOnce(t *testing.T) {
+	inBothWorlds(t, func(w *world) { w.dns[shop] = "right" }, func(t *testing.T, w *world) {
+		w.changeOthers(time.Hour)
+		w.stop()
+		w.set(func() {
+			clear(w.certificates)
+			w.load()
+		})
+		w.wantOrders(t, 0, 60)
+	})
+}
+
+func TestAnExpiredCertificateReturnsToTheSchedule(t *testing.T) {
+	inBothWorlds(t, func(w *world) { w.issue(shop, 89*day, time.Hour) }, func(t *testing.T, w *world) {
+		w.changeOthers(59 * time.Minute)
+		if !w.file.Orders[shop] {
+			t.Error("a valid certificate is not renewed")
+		}
+		w.changeOthers(5 * time.Minute)
+		if w.file.Orders[shop] {
+			t.Error("each change repeats the order")
+		}
+	})
+}
+
+func TestAnOrderWaitsUntilTheProxyRuns(t *testing.T) {
+	inBothWorlds(t, func(w *world) { w.stopped = true }, func(t *testing.T, w *world) {
+		w.changeOthers(10 * time.Minute)
 		w.set(func() { w.stopped = false })
 		w.render(true)
-		w.changeMachines(30 * time.Second)
+		w.changeOthers(40 * time.Second)
 		w.wantOrders(t, 10)
 	})
 }
 
 func TestAHiddenMarkerEndsAnOrderAfterAMinute(t *testing.T) {
-	inWorld(t, func(w *world) { w.hidesMarker = true }, func(t *testing.T, w *world) {
+	inWorld(t, "traefik", func(w *world) { w.hidesMarker = true }, func(t *testing.T, w *world) {
 		time.Sleep(61 * time.Second)
-		w.changeMachines(50 * time.Second)
+		w.changeOthers(50 * time.Second)
 		w.wantOrders(t, 0)
 	})
 }
 
 func TestACrashingAppCausesNoOrders(t *testing.T) {
-	inWorld(t, nothing, func(t *testing.T, w *world) {
-		for range 5 {
-			for _, hosts := range [][]string{nil, {shop}} {
+	inBothWorlds(t, nothing, func(t *testing.T, w *world) {
+		open := w.hosts
+		for range 4 {
+			for _, hosts := range [][]acmeorder.Host{{{Name: shop}}, nil, open} {
 				time.Sleep(4 * time.Second)
 				w.set(func() { w.hosts = hosts })
 				w.render(true)
@@ -188,25 +135,93 @@ func TestACrashingAppCausesNoOrders(t *testing.T) {
 	})
 }
 
-func TestManyNamesAreCheckedInTurn(t *testing.T) {
-	many := func(w *world) {
-		for i := range 999 {
-			w.hosts = slices.Insert(w.hosts, 0, fmt.Sprintf("%d.example.com", i))
-		}
-	}
-	inWorld(t, many, func(t *testing.T, w *world) {
-		time.Sleep(time.Second)
-		w.set(func() {
-			if len(w.file.Orders) > 0 {
-				t.Error("a new certificate would repeat the other orders")
-			}
-		})
-		time.Sleep(75 * time.Second)
-		w.wantOrders(t, 0, 1)
-		w.set(func() {
-			if w.lookups != 1000 {
-				t.Errorf("%d lookups in five rounds", w.lookups)
-			}
-		})
+func TestAVacantRouteIsNotOrderedAndIsNoWarning(t *testing.T) {
+	inBothWorlds(t, func(w *world) { w.hosts[0].Open = false }, func(t *testing.T, w *world) {
+		w.warns(time.Hour, "")
+		w.wantOrders(t)
 	})
+}
+
+func TestARestartOfTheEdgeRepeatsNoOrder(t *testing.T) {
+	inBothWorlds(t, func(w *world) { w.add(200, false, "elsewhere") }, func(t *testing.T, w *world) {
+		w.changeOthers(2 * time.Minute)
+		before := w.allOrders()
+		for range 3 {
+			w.restart()
+			w.changeOthers(20 * time.Second)
+		}
+		if after := w.allOrders(); before != 81 || after != before {
+			t.Errorf("%d orders, and %d after the restarts", before, after)
+		}
+	})
+}
+
+func TestAnEdgeWithoutItsScheduleKeepsAllCertificates(t *testing.T) {
+	for _, stopped := range []bool{false, true} {
+		prepare := func(w *world) {
+			w.add(300, false, "right")
+			w.stopped = stopped
+			w.file.Orders = map[string]bool{}
+			var output strings.Builder
+			for _, host := range w.hosts {
+				w.issue(host.Name, 0, 90*day)
+				w.file.Orders[host.Name] = true
+				fmt.Fprintf(&output, "https://%s:443,\n", host.Name)
+			}
+			w.write("output", output.String())
+			w.write("orders", "{damaged")
+		}
+		inBothWorlds(t, prepare, func(t *testing.T, w *world) {
+			w.set(func() { w.stopped = false })
+			for _, host := range w.hosts {
+				if !w.serves(host.Name) {
+					t.Fatalf("%s has lost its certificate", host.Name)
+				}
+			}
+			name := w.add(1, false, "right")
+			w.render(true)
+			time.Sleep(orderTakes + time.Second)
+			if !w.serves(name) {
+				t.Error("names with certificates have spent the budget")
+			}
+		})
+	}
+}
+
+// Each order may count twice, and Let's Encrypt gives 300 and then one every 36 s.
+func TestFailingNamesStayWithinTheBudgetAndDelayNoNewNameOfTheHome(t *testing.T) {
+	prepare := func(w *world) {
+		w.add(300, false, "elsewhere")
+		w.add(90, true, "")
+	}
+	inBothWorlds(t, prepare, func(t *testing.T, w *world) {
+		for range 6 {
+			w.changeOthers(20 * time.Minute)
+			name := w.add(1, true, "right")
+			w.render(true)
+			time.Sleep(orderTakes + time.Second)
+			if !w.serves(name) {
+				t.Errorf("the home's new name waits after %v", time.Since(w.begun))
+			}
+			if limit := 300 + int(time.Since(w.begun)/(36*time.Second)); 2*w.allOrders() > limit {
+				t.Errorf("%d orders in %v", w.allOrders(), time.Since(w.begun))
+			}
+		}
+	})
+}
+
+func TestOnlyLetsEncryptCountsOrdersThatSucceed(t *testing.T) {
+	for ca, want := range map[string]int{letsEncrypt: 120, "https://ca.test/": 300} {
+		prepare := func(w *world) {
+			w.proxy.ACME = ca
+			w.hosts = nil
+			w.add(300, true, "right")
+		}
+		inBothWorlds(t, prepare, func(t *testing.T, w *world) {
+			time.Sleep(10 * time.Minute)
+			if got := w.allOrders(); got != want {
+				t.Errorf("%d orders at %s, want %d", got, ca, want)
+			}
+		})
+	}
 }

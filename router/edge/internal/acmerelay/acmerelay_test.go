@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -34,7 +38,7 @@ func relay(t *testing.T, path string, handlers ...http.HandlerFunc) *httptest.Re
 	req := httptest.NewRequestWithContext(t.Context(), "GET", acmerelay.Path+path, nil)
 	req.Header.Set("Firebreak-Host", "shop.example.com")
 	w := httptest.NewRecorder()
-	acmerelay.NewRelay(func(context.Context) []string { return peers }, "443").Patient().ServeHTTP(w, req)
+	acmerelay.NewRelay(func(context.Context, string) []string { return peers }, "443").Patient().ServeHTTP(w, req)
 	return w
 }
 
@@ -76,6 +80,7 @@ func TestOtherPathsReachNoPeer(t *testing.T) {
 type routers struct {
 	edges atomic.Pointer[[]*routerv1.AcmeEdge] // nil while it is down
 	calls atomic.Int32
+	file  string // of the edge that follows them
 }
 
 var (
@@ -86,7 +91,9 @@ var (
 func (r *routers) name(edges ...*routerv1.AcmeEdge) { r.edges.Store(&edges) }
 
 func (r *routers) start(t *testing.T, names []string) (want func(addresses ...string)) {
-	peers := acmerelay.NewPeers(acmerelay.PeersConfig{
+	peers := acmerelay.OpenPeers(acmerelay.PeersConfig{
+		File:    r.file,
+		Logger:  slog.New(slog.DiscardHandler),
 		Names:   names,
 		Routers: func() []string { return []string{"hangs", "answers"} },
 		Exchange: func(ctx context.Context, router string) ([]*routerv1.AcmeEdge, error) {
@@ -99,7 +106,9 @@ func (r *routers) start(t *testing.T, names []string) (want func(addresses ...st
 			return *edges, nil
 		},
 	})
-	go func() { _ = peers.Run(t.Context()) }()
+	var running sync.WaitGroup
+	running.Go(func() { _ = peers.Run(t.Context()) })
+	t.Cleanup(running.Wait)
 	return func(addresses ...string) {
 		t.Helper()
 		if got := peers.List(t.Context()); !slices.Equal(got, addresses) {
@@ -140,6 +149,30 @@ func TestPeersFollowTheRoutersAndOutliveThem(t *testing.T) {
 		r.name()
 		time.Sleep(time.Minute)
 		want()
+	})
+}
+
+func TestPeersOutliveARestartWithoutRouters(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "peers")
+	run := func(test func(*testing.T, *routers)) {
+		synctest.Test(t, func(t *testing.T) { test(t, &routers{file: file}) })
+	}
+	run(func(t *testing.T, r *routers) {
+		r.name(joined)
+		r.start(t, nil)(joined.Address)
+	})
+	run(func(t *testing.T, r *routers) {
+		want := r.start(t, nil)
+		time.Sleep(time.Hour)
+		want(joined.Address)
+	})
+	run(func(t *testing.T, r *routers) { r.start(t, []string{"b1"})() }) // the user has ended the trust
+	if err := os.WriteFile(file, []byte("[null, {"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(func(t *testing.T, r *routers) {
+		r.name(joined)
+		r.start(t, nil)(joined.Address)
 	})
 }
 

@@ -2,11 +2,15 @@ package acmerelay
 
 import (
 	"context"
+	"encoding/json"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -16,7 +20,8 @@ const (
 	freshFor       = time.Second     // so that strangers' requests cause few exchanges
 	keepFor        = 2 * time.Minute // after a router has last named a peer: a restarted router knows none at first
 	maxPeers       = 64
-	maxPerName     = 16 // edges may share a certificate
+	maxPerName     = 16      // edges may share a certificate
+	maxFile        = 1 << 20 // bytes
 )
 
 // PeersConfig configures Peers.
@@ -27,13 +32,17 @@ type PeersConfig struct {
 	// Names are the edges to ask; nil means all that have joined with a token. Each of them can get a
 	// certificate for any host that this edge serves.
 	Names []string
+
+	File   string // keeps the peers over a restart; empty for none
+	Logger *slog.Logger
 }
 
 // Peers knows the other edges that get certificates by ACME. While no router answers, it keeps those that it
-// has. Safe for concurrent use.
+// has, also over a restart. Safe for concurrent use.
 type Peers struct {
 	cfg      PeersConfig
 	requests chan chan struct{} // Run closes each once its list is fresh
+	unsaved  chan struct{}      // of size 1
 
 	mu    sync.Mutex
 	named map[string]mention // by IP:port
@@ -41,17 +50,44 @@ type Peers struct {
 
 // mention is the last time that a router has named a peer.
 type mention struct {
-	name string
+	edge *routerv1.AcmeEdge
 	at   time.Time
 }
 
-// NewPeers returns Peers that know no edge before Run.
-func NewPeers(cfg PeersConfig) *Peers {
-	return &Peers{cfg: cfg, requests: make(chan chan struct{}), named: map[string]mention{}}
+// OpenPeers returns Peers that know the saved edges.
+func OpenPeers(cfg PeersConfig) *Peers {
+	p := &Peers{cfg: cfg, requests: make(chan chan struct{}), unsaved: make(chan struct{}, 1), named: map[string]mention{}}
+	edges, err := statefile.ReadJSON[[]*routerv1.AcmeEdge](cfg.File, maxFile)
+	p.warn(err)
+	p.update(edges, time.Now())
+	return p
+}
+
+func (p *Peers) warn(err error) {
+	if err != nil {
+		p.cfg.Logger.Warn("cannot keep the peers for ACME challenges over a restart", "path", p.cfg.File, "err", err)
+	}
+}
+
+func (p *Peers) encode(bool) []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var edges []*routerv1.AcmeEdge
+	for _, address := range slices.Sorted(maps.Keys(p.named)) {
+		edges = append(edges, p.named[address].edge)
+	}
+	data, _ := json.Marshal(edges) // they have only plain values
+	return data
 }
 
 // Run exchanges addresses with all routers until ctx ends. It returns nil then.
 func (p *Peers) Run(ctx context.Context) error {
+	var saving sync.WaitGroup
+	defer saving.Wait()
+	if p.cfg.File != "" {
+		saver := statefile.Saver{File: statefile.File{Path: p.cfg.File, Report: p.warn}, Content: p.encode, Wake: p.unsaved}
+		saving.Go(func() { _ = saver.Run(ctx) }) // it returns nil
+	}
 	p.exchange(ctx)
 	last := time.Now()
 	for {
@@ -96,6 +132,7 @@ func (p *Peers) exchange(ctx context.Context) {
 		})
 	}
 	calls.Wait()
+	wakeup.Send(p.unsaved)
 }
 
 func (p *Peers) update(edges []*routerv1.AcmeEdge, now time.Time) {
@@ -104,7 +141,7 @@ func (p *Peers) update(edges []*routerv1.AcmeEdge, now time.Time) {
 	maps.DeleteFunc(p.named, func(_ string, m mention) bool { return now.Sub(m.at) > keepFor })
 	perName := map[string]int{}
 	for _, m := range p.named {
-		perName[m.name]++
+		perName[m.edge.GetName()]++
 	}
 	for _, e := range edges {
 		trusted := p.cfg.Names == nil && e.GetJoined() || slices.Contains(p.cfg.Names, e.GetName())
@@ -115,6 +152,6 @@ func (p *Peers) update(edges []*routerv1.AcmeEdge, now time.Time) {
 		if !known {
 			perName[e.GetName()]++
 		}
-		p.named[e.GetAddress()] = mention{e.GetName(), now}
+		p.named[e.GetAddress()] = mention{e, now}
 	}
 }

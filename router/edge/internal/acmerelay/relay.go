@@ -36,15 +36,15 @@ var (
 
 // Relay is the handler to which Caddy passes unknown challenges. Safe for concurrent use.
 type Relay struct {
-	peers     func(context.Context) []string
+	peers     func(ctx context.Context, host string) []string
 	httpsPort string
 	timeout   time.Duration // for the peers' answers
 	transport *http.Transport
 	slots     chan struct{} // one for each request in progress
 }
 
-// NewRelay returns a Relay. peers returns IP:port of the other edges' proxies.
-func NewRelay(peers func(context.Context) []string, httpsPort string) *Relay {
+// NewRelay returns a Relay. peers returns IP:port of the proxies that may answer a challenge for a host.
+func NewRelay(peers func(ctx context.Context, host string) []string, httpsPort string) *Relay {
 	return &Relay{
 		peers: peers, httpsPort: httpsPort, timeout: askWithin, slots: make(chan struct{}, maxRequests),
 		transport: &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10},
@@ -77,7 +77,7 @@ func (r *Relay) askAll(ctx context.Context, host, token string) string {
 	default:
 		return ""
 	}
-	peers := r.peers(ctx)
+	peers := r.peers(ctx, host)
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)

@@ -1,12 +1,13 @@
 // Package certwatch finds the warnings about the certificates of an edge's routes.
 //
-// It reads the user's own certificates from their directory. With ACME, the proxy keeps the certificates,
-// so the Watcher makes a TLS handshake with it. That sends no request, and orders no certificate.
+// It reads the user's own certificates from their directory. Package acmeorder knows those from ACME.
 package certwatch
 
 import (
+	"cmp"
 	"context"
-	"crypto/x509"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,8 +19,9 @@ import (
 )
 
 const (
-	lookEvery = time.Second // each look makes at most two handshakes
-	maxFiles  = 5           // that get a warning of one cause; a router keeps 16 warnings of an edge
+	lookEvery = time.Second
+	grace     = 5 * time.Minute // how long a host may lack a certificate
+	maxFiles  = 5               // that get a warning of one cause; a router keeps 16 warnings of an edge
 )
 
 // Causes are those of a Watcher's warnings.
@@ -31,6 +33,7 @@ type Config struct {
 	Home         string              // the routes of this region come first; empty for none
 	Routes       func() *route.Table // required
 	Certificates func() *certdir.Set // returns nil until they are read; required
+	NotIssued    func() []string     // returns the hosts for which ACME fails; required
 }
 
 // Result is what a Watcher has found. It is never modified.
@@ -42,20 +45,25 @@ type Result struct {
 // Watcher watches the certificates of one proxy. Safe for concurrent use.
 type Watcher struct {
 	// Set by New, then constant.
-	cfg       Config
-	handshake func(ctx context.Context, host string) (*x509.Certificate, error)
+	cfg Config
 
 	result atomic.Pointer[Result]
 
 	// Owned by Run.
 	table *route.Table
 	set   *certdir.Set
-	hosts []*host // those of table that need a certificate and have none in set; the home's first
+	hosts []host // those of table that have neither ACME nor a certificate in set; the home's first
+}
+
+// host is a host name or wildcard without a certificate.
+type host struct {
+	name  string
+	since time.Time
 }
 
 // New returns a Watcher.
 func New(cfg Config) *Watcher {
-	w := &Watcher{cfg: cfg, handshake: listener(cfg.Proxy.HTTPS).handshake}
+	w := &Watcher{cfg: cfg}
 	w.result.Store(&Result{})
 	return w
 }
@@ -68,8 +76,6 @@ func (w *Watcher) Run(ctx context.Context) error {
 	for w.cfg.Proxy.HTTPS != "" {
 		if set := w.cfg.Certificates(); set != nil {
 			w.updateHosts(w.cfg.Routes(), set, time.Now())
-			w.checkNext(ctx, true)
-			w.checkNext(ctx, false)
 			w.result.Store(w.judge(time.Now()))
 		}
 		select {
@@ -81,17 +87,43 @@ func (w *Watcher) Run(ctx context.Context) error {
 	return nil
 }
 
-func (w *Watcher) judge(now time.Time) *Result {
-	var missing, notIssued []string
+// updateHosts keeps the state of the hosts that stay. A proxy with neither ACME nor a certificate is meant
+// to serve plain HTTP, as behind a balancer.
+func (w *Watcher) updateHosts(table *route.Table, set *certdir.Set, now time.Time) {
+	if table == w.table && set == w.set {
+		return
+	}
+	w.table = table
+	w.set = set
+	since := map[string]time.Time{}
 	for _, h := range w.hosts {
-		switch {
-		case h.vacant:
-		case h.failing:
-			notIssued = append(notIssued, h.name)
-		case !h.byACME && !now.Before(h.due):
+		since[h.name] = h.since
+	}
+	w.hosts = nil
+	if w.cfg.Proxy.ACME == "" && len(set.All()) == 0 {
+		return
+	}
+	hosts := map[bool][]host{}
+	for _, site := range table.Sites() {
+		byACME := w.cfg.Proxy.ACME != "" && !strings.HasPrefix(site.Host, "*.")
+		vacant := !slices.ContainsFunc(site.Routes, func(r route.Route) bool { return !r.Vacant() })
+		if byACME || vacant || set.For(site.Host) != nil || strings.HasSuffix("."+site.Host, ".localhost") {
+			continue
+		}
+		atHome := slices.ContainsFunc(site.Routes, func(r route.Route) bool { return r.Region == w.cfg.Home })
+		hosts[atHome] = append(hosts[atHome], host{site.Host, cmp.Or(since[site.Host], now)})
+	}
+	w.hosts = append(hosts[true], hosts[false]...)
+}
+
+func (w *Watcher) judge(now time.Time) *Result {
+	var missing []string
+	for _, h := range w.hosts {
+		if now.Sub(h.since) >= grace {
 			missing = append(missing, h.name)
 		}
 	}
+	notIssued := w.cfg.NotIssued()
 	expiring := w.set.Expiring(now)
 	incomplete := w.set.Incomplete()
 	r := &Result{Counts: map[alarm.Cause]int{

@@ -1,17 +1,13 @@
 package certwatch
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -52,27 +48,19 @@ func issue(t *testing.T, issuer, host string, age, left time.Duration) []byte {
 	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})...)
 }
 
-func pairOf(t *testing.T, text []byte) *tls.Certificate {
-	pair, err := tls.X509KeyPair(text, text)
-	must(t, err)
-	return &pair
-}
-
-// edge is a Watcher in iad with a fake proxy. It runs in a bubble.
+// edge is a Watcher in iad. It runs in a bubble.
 type edge struct {
 	*Watcher
 	t   *testing.T
 	dir string
 
-	mu         sync.Mutex
-	routes     *route.Table
-	issued     map[string]*x509.Certificate
-	down       bool
-	handshakes int
+	mu        sync.Mutex
+	routes    *route.Table
+	notIssued []string
 }
 
 func start(t *testing.T, proxy backend.Proxy, routes ...route.Route) *edge {
-	e := &edge{t: t, dir: t.TempDir(), routes: route.NewTable("iad", routes, nil), issued: map[string]*x509.Certificate{}}
+	e := &edge{t: t, dir: t.TempDir(), routes: route.NewTable("iad", routes, nil)}
 	dir := certdir.New(e.dir)
 	e.Watcher = New(Config{
 		Proxy: proxy, Home: "iad",
@@ -81,17 +69,11 @@ func start(t *testing.T, proxy backend.Proxy, routes ...route.Route) *edge {
 			e.locked(func() { table = e.routes })
 			return table
 		},
+		NotIssued: func() (hosts []string) {
+			e.locked(func() { hosts = e.notIssued })
+			return hosts
+		},
 	})
-	e.handshake = func(_ context.Context, host string) (leaf *x509.Certificate, err error) {
-		e.locked(func() {
-			e.handshakes++
-			leaf = e.issued[host]
-			if e.down {
-				err = errors.New("connection refused")
-			}
-		})
-		return leaf, err
-	}
 	go func() { _ = e.Run(t.Context()) }()
 	synctest.Wait()
 	return e
@@ -105,10 +87,6 @@ func (e *edge) locked(do func()) {
 
 func (e *edge) install(name string, text []byte) {
 	must(e.t, os.WriteFile(filepath.Join(e.dir, name), text, 0o600))
-}
-
-func (e *edge) show(host string, text []byte) {
-	e.locked(func() { e.issued[host] = pairOf(e.t, text).Leaf })
 }
 
 // warns checks the causes and hosts of the warnings after some time.
@@ -140,9 +118,6 @@ func TestARouteOutsideTheUsersCertificatesIsNamedAfterFiveMinutes(t *testing.T) 
 		e.warns(2*time.Second, "https-missing b.test and a.test")
 		e.install("b.pem", issue(t, "ca", "b.test", 0, 90*day))
 		e.warns(time.Second, "https-missing a.test")
-		if e.handshakes > 0 {
-			t.Errorf("%d handshakes without ACME", e.handshakes)
-		}
 	})
 }
 
@@ -154,51 +129,26 @@ func TestAnEdgeWithoutHTTPSHasNoWarning(t *testing.T) {
 	})
 }
 
-func TestWithACMETheProxyShowsWhetherAHostHasItsCertificate(t *testing.T) {
+func TestWithACMEOnlyAWildcardIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := start(t, withACME, in("iad", "good.test"), in("iad", "none.test"), in("iad", "other.test"), in("iad", "late.test"), in("iad", "*.w.test"))
-		e.show("good.test", issue(t, "ca", "good.test", 4*day, 2*day))
-		e.show("other.test", issue(t, "ca", "default.test", 0, 90*day))
-		e.show("late.test", issue(t, "ca", "late.test", 80*day, 10*day))
+		e := start(t, withACME, in("iad", "a.test"), in("iad", "*.w.test"))
 		e.warns(grace-time.Second, "")
-		e.warns(5*time.Second, "https-missing *.w.test; https-not-issued late.test, none.test and other.test")
+		e.warns(2*time.Second, "https-missing *.w.test")
+	})
+}
 
+func TestThousandsOfFailedOrdersAreOneWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := start(t, withACME)
 		e.locked(func() {
-			e.routes = route.NewTable("iad", []route.Route{in("iad", "none.test"), in("iad", "new.test")}, nil)
+			for i := range 2000 {
+				e.notIssued = append(e.notIssued, fmt.Sprintf("p%04d.test", i))
+			}
 		})
-		e.warns(time.Second, "https-not-issued none.test")
-		e.show("none.test", issue(t, "ca", "none.test", 0, 90*day))
-		e.warns(retryEvery, "")
-	})
-}
-
-func TestARestartOfTheProxyIsNoWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		e := start(t, withACME, in("iad", "a.test"))
-		e.locked(func() { e.down = true })
-		e.warns(2*grace, "")
-		e.locked(func() { e.down = false })
-		e.show("a.test", issue(t, "ca", "a.test", 0, 90*day))
-		e.warns(retryEvery, "")
-		e.locked(func() { clear(e.issued) })
-		e.warns(verifyEvery, "") // one handshake has failed
-		e.warns(grace, "https-not-issued a.test")
-	})
-}
-
-func TestThousandsOfForeignRoutesAreOneWarningAndDoNotDelayTheHomes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		routes := []route.Route{in("iad", "shop.test")}
-		for i := range 2000 {
-			routes = append(routes, in("fra", fmt.Sprintf("p%04d.test", i)))
-		}
-		e := start(t, withACME, routes...)
-		e.warns(grace, "https-not-issued shop.test and p0000.test")
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		r := e.Result()
-		if len(r.Warnings) != 1 || len(r.Warnings[0].Args["hosts"]) > 200 || r.Counts[alarm.HTTPSNotIssued] != 62 || e.handshakes != 64 {
-			t.Errorf("after %d handshakes: %v", e.handshakes, r)
+		if len(r.Warnings) != 1 || len(r.Warnings[0].Args["hosts"]) > 200 || r.Counts[alarm.HTTPSNotIssued] != 2000 {
+			t.Error(r)
 		}
 	})
 }
@@ -245,35 +195,4 @@ func TestACertificateBecomesAWarningWhileNoFileChanges(t *testing.T) {
 			t.Errorf("the count is %d", n)
 		}
 	})
-}
-
-func TestAHandshakeTellsARefusedNameFromASilentProxy(t *testing.T) {
-	pair := pairOf(t, issue(t, "ca", "a.test", 0, 90*day))
-	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
-		MaxVersion: tls.VersionTLS12, ClientAuth: tls.RequireAnyClientCert, // so the client's handshake fails at its end
-		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			if hello.ServerName == "closed.test" {
-				_ = hello.Conn.Close()
-			}
-			if hello.ServerName != "a.test" {
-				return nil, errors.New("no certificate")
-			}
-			return pair, nil
-		},
-	})
-	must(t, err)
-	defer l.Close()
-	go func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			_ = conn.(*tls.Conn).Handshake()
-			_ = conn.Close()
-		}
-	}()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	for host, want := range map[string]string{"a.test": "true true", "b.test": "false true", "closed.test": "false false"} {
-		leaf, err := listener(":"+port).handshake(t.Context(), host)
-		if got := fmt.Sprint(leaf != nil, err == nil); got != want {
-			t.Errorf("%s: certificate and answer: %s, want %s (%v)", host, got, want, err)
-		}
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -30,9 +31,13 @@ func TestCaddyAndTraefikGetCertificatesByACME(t *testing.T) {
 	for _, kind := range []realproxy.Kind{realproxy.Caddy, realproxy.Traefik} {
 		t.Run(string(kind), func(t *testing.T) {
 			var log string
+			begun := time.Now()
 			f := w.startFront(t, kind, func(cfg *realproxy.Config) {
 				cfg.Routes.HTTPS = freePort(t)
 				cfg.Routes.ACME, log = startPebble(t, cfg.Routes.HTTP, cfg.Routes.HTTPS)
+				if kind == realproxy.Traefik {
+					cfg.Routes.ACMELifetime = "24h"
+				}
 			})
 			harness.Await(t, "a certificate from Pebble", func() error { return f.https.checkIssuer("shop."+plain, "Pebble") })
 			f.https.await(t, request{host: "shop." + plain}, "web")
@@ -49,9 +54,39 @@ func TestCaddyAndTraefikGetCertificatesByACME(t *testing.T) {
 			if kind == realproxy.Traefik {
 				awaitOrdersWithdrawn(t, f)
 			}
+			f.checkNoOrderIsRepeated(t, log, begun)
 		})
 	}
 	t.Run("NginxGetsThemFromCertbot", w.testCertbot)
+}
+
+// checkNoOrderIsRepeated adds routes and restarts the edge, and then counts the failed orders at the CA.
+func (f *front) checkNoOrderIsRepeated(t *testing.T, log string, begun time.Time) {
+	perTry := map[realproxy.Kind]int{realproxy.Caddy: 2, realproxy.Traefik: 1}[f.kind] // Caddy may try two challenges
+	failures := func() int {
+		text, err := os.ReadFile(log)
+		harness.Check(t, err)
+		return len(regexp.MustCompile(`Pulled a task .*"`+notInDNS+`"`).FindAll(text, -1))
+	}
+	harness.Await(t, "the first order has failed", func() error {
+		if failures() == 0 {
+			return errors.New("the CA has not tried the name")
+		}
+		return nil
+	})
+	for _, app := range []string{"first", "second", "third"} {
+		if app == "third" {
+			f.StopEdge()
+			harness.Check(t, f.StartEdge(t.Context()))
+		}
+		host := app + "." + f.domain
+		f.world.publish(t, home, startMachine(t, app, "", host))
+		harness.Await(t, "a certificate for "+host, func() error { return f.https.checkIssuer(host, "Pebble") })
+		harness.Check(t, f.https.checkIssuer("shop."+plain, "Pebble"))
+	}
+	if got, tries := failures(), 1+int(time.Since(begun)/time.Minute); got > tries*perTry {
+		t.Errorf("%d failed orders in %v", got, time.Since(begun))
+	}
 }
 
 // awaitOrdersWithdrawn waits until a change of Traefik's file cannot repeat the order that has failed.
@@ -68,7 +103,7 @@ func awaitOrdersWithdrawn(t *testing.T, f *front) {
 	})
 }
 
-// The CA reaches only the first edge, so the second gets its certificate only if challenges are passed on.
+// The CA reaches only the first edge, so the second gets its certificates only if challenges are passed on.
 func TestCaddysBehindOneNameEachGetACertificate(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true})
 	w.publish(t, home, startMachine(t, "web", "", "shop."+plain))
@@ -86,10 +121,34 @@ func TestCaddysBehindOneNameEachGetACertificate(t *testing.T) {
 		harness.Await(t, "a certificate from Pebble", func() error { return f.https.checkIssuer("shop."+plain, "Pebble") })
 		return f
 	}
-	for _, f := range []*front{start("edge-1", "edge-2"), start("edge-2", "edge-1")} {
-		for _, token := range []string{strings.Repeat("x", 43), "short"} { // no edge knows them
-			f.http.await(t, request{host: "shop." + plain, target: "/.well-known/acme-challenge/" + token}, "308")
+	first := start("edge-1", "edge-2")
+	second := start("edge-2", "edge-1")
+	challenge := "/.well-known/acme-challenge/" + token("x") // no edge knows it
+	for _, f := range []*front{first, second} {
+		for _, target := range []string{challenge, "/.well-known/acme-challenge/short"} {
+			f.http.await(t, request{host: "shop." + plain, target: target}, "308")
 		}
+		f.http.await(t, request{host: "unknown." + plain, target: challenge}, "404")
+	}
+
+	// Only the second Caddy has this name, and the first has a default site.
+	first.addSite(t, fmt.Sprintf("%s {\n\trespond /.well-known/* \"%s.%s\"\n\trespond 403\n}\n", first.Routes.HTTP, token("y"), token("k")))
+	second.addSite(t, fmt.Sprintf("https://early.%s%s {\n\ttls {\n\t\tca %s\n\t}\n}\n", plain, second.Routes.HTTPS, ca))
+	harness.Await(t, "a certificate for a name that the first edge lacks", func() error { return second.https.checkIssuer("early."+plain, "Pebble") })
+	harness.Check(t, first.http.check(request{host: "unknown." + plain}, "403"))
+	harness.Check(t, first.http.check(request{host: "other.test", target: "/.well-known/acme-challenge/" + token("y")}, "200"))
+}
+
+func token(letter string) string { return strings.Repeat(letter, 43) }
+
+// addSite gives Caddy a site of the user.
+func (f *front) addSite(t *testing.T, text string) {
+	dir := filepath.Join(f.Dir, "caddy")
+	writeFile(t, dir, "own.site", text)
+	program, err := f.kind.Program()
+	harness.Check(t, err)
+	if out, err := exec.CommandContext(t.Context(), program, "reload", "--config", filepath.Join(dir, "Caddyfile")).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 }
 
