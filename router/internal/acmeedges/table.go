@@ -38,8 +38,11 @@ type Table struct {
 	called map[edge]time.Time
 }
 
-// Exchange notes the caller, and returns the other edges.
-func (t *Table) Exchange(ctx context.Context, req *routerv1.ExchangeAcmeEdgesRequest) (*routerv1.ExchangeAcmeEdgesResponse, error) {
+// Exchange notes the caller, and returns the other edges whose reports show a public proxy. An edge reports to
+// one router, but calls all.
+func (t *Table) Exchange(
+	ctx context.Context, req *routerv1.ExchangeAcmeEdgesRequest, reports []*routerv1.EdgeReport,
+) (*routerv1.ExchangeAcmeEdgesResponse, error) {
 	id, _ := rpc.PeerID(ctx)
 	address, ok := addressOf(req.GetListen(), rpc.PeerIP(ctx))
 	if !ok {
@@ -50,11 +53,22 @@ func (t *Table) Exchange(ctx context.Context, req *routerv1.ExchangeAcmeEdgesReq
 	if !ok {
 		return nil, status.Errorf(codes.ResourceExhausted, "limit reached: %d edges with ACME, and %d with one name", maxEdges, maxPerName)
 	}
-	resp := &routerv1.ExchangeAcmeEdgesResponse{}
-	for _, e := range others {
-		resp.Edges = append(resp.Edges, &routerv1.AcmeEdge{Name: e.name, Address: e.address.String(), Joined: e.joined})
+	return &routerv1.ExchangeAcmeEdgesResponse{Edges: public(others, reports)}, nil
+}
+
+func public(edges []edge, reports []*routerv1.EdgeReport) (out []*routerv1.AcmeEdge) {
+	isPublic := map[string]bool{}
+	for _, r := range reports {
+		if r.GetFacts().GetRouteSettings() != nil { // only public edges have them
+			isPublic[r.GetName()] = true
+		}
 	}
-	return resp, nil
+	for _, e := range edges {
+		if isPublic[e.name] {
+			out = append(out, &routerv1.AcmeEdge{Name: e.name, Address: e.address.String(), Joined: e.joined})
+		}
+	}
+	return out
 }
 
 // addressOf returns where other edges reach a listener. One on all addresses gets the caller's IP address.

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 func edgeAt(name string, port int) edge {
@@ -30,6 +33,18 @@ func TestOneCertificateCannotFillTheTable(t *testing.T) {
 	}
 	if got, ok := table.exchange(edgeAt("good", 80), now); !ok || len(got) != maxPerName {
 		t.Errorf("%d edges, %t", len(got), ok)
+	}
+}
+
+func TestOnlyAnEdgeWithAPublicProxyIsListed(t *testing.T) {
+	reports := []*routerv1.EdgeReport{
+		{Name: "public", Facts: &clusterv1.Facts{RouteSettings: &clusterv1.RouteSettings{}}},
+		{Name: "private", Facts: &clusterv1.Facts{}},
+		{Name: "library"},
+	}
+	got := public([]edge{edgeAt("library", 1), edgeAt("private", 2), edgeAt("public", 3), edgeAt("silent", 4)}, reports)
+	if len(got) != 1 || got[0].GetName() != "public" {
+		t.Error(got)
 	}
 }
 

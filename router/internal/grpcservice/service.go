@@ -70,7 +70,7 @@ func (s *Service) GetRoutes(ctx context.Context, req *routerv1.GetRoutesRequest)
 
 // ExchangeAcmeEdges notes the calling edge, and lists the others that get certificates by ACME.
 func (s *Service) ExchangeAcmeEdges(ctx context.Context, req *routerv1.ExchangeAcmeEdgesRequest) (*routerv1.ExchangeAcmeEdgesResponse, error) {
-	return s.acmeEdges.Exchange(ctx, req)
+	return s.acmeEdges.Exchange(ctx, req, s.cfg.Clients.Reports())
 }
 
 // ListCanaries lists the proxies that answer, and the holds.
