@@ -50,7 +50,9 @@
 //
 // # Pools
 //
-// These names give Caddy its machines, so that a deploy needs no reload:
+// These names give Caddy the machines of private apps, so that a new app needs no reload. The shipped
+// template reads those of routes from files, but users' stored copies of it may ask here, and so does a
+// Caddy whose edge has just been upgraded.
 //
 //	all.ROUTE._route.DOMAIN       SRV of a route's machines; ROUTE is its backend.RouteLabel or RouteName
 //	all.APP.PROTOCOL._app.DOMAIN  SRV of the machines whose service http speaks a protocol

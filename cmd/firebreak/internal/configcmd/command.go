@@ -35,7 +35,7 @@ the worker daemon.
 Run it before each restart, and after you install a new release. It fails, and
 names the step to take, if the restart would withdraw a machine, close a route
 or end a path. It does not refuse an edit that asks for that, such as a shorter
-list of apps. For an edge with Caddy, it demands Caddy 2.10 or later.
+list of apps. For an edge with Caddy, it demands Caddy 2.11 or later.
 
 Without --role, a file named ROLE.toml has that role, and the role of any other
 file is detected from its keys. The exception is worker.toml: if its keys fit

@@ -20,7 +20,8 @@ func checkRestart(ctx context.Context, f *config.Edge) (notes []string, err erro
 		if program, err := exec.LookPath("caddy"); err == nil {
 			errs = append(errs, proxywiring.CheckCaddy(ctx, program))
 		} else { // it may run in a container
-			notes = append(notes, "caddy is not on this host, so check yourself that it is 2.10 or later")
+			notes = append(notes, "caddy is not on this host, so check yourself that it is 2.11 or later, "+
+				"and that it sees the whole directory of the template's output at the same path")
 		}
 	}
 	if isOwnHost(f) && template.NeedRoutes(specs) {

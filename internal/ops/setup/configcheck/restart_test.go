@@ -97,7 +97,7 @@ func TestARestartThatWouldDoHarmIsRefusedAndTheStepWorks(t *testing.T) {
 	for want, c := range map[string]struct{ harm, step func(edgeHost) }{
 		"install a current Caddy": {
 			func(h edgeHost) { h.installCaddy("2.6.2") },
-			func(h edgeHost) { h.installCaddy("v2.10.0 h1:a") },
+			func(h edgeHost) { h.installCaddy("v2.11.1 h1:a") },
 		},
 		"all routes answer 503 until the directory proxy.settings exists": {
 			func(h edgeHost) { h.remove("routes") },

@@ -27,7 +27,7 @@ var caddyImports = regexp.MustCompile(`(?m)^[ \t]*import\s+(/etc/caddy/|\./)?(fi
 
 // CheckCaddy returns an error unless a program is a Caddy that the shipped template supports.
 func CheckCaddy(ctx context.Context, program string) error {
-	const oldestMinor = 10
+	const oldestMinor = 11
 	output, err := run(ctx, program, "version")
 	if err != nil {
 		return fmt.Errorf("cannot tell the release of Caddy: %w", err)

@@ -90,7 +90,7 @@ func TestAnObstacleIsNamedBeforeAnyChangeAndItsRemedyWorks(t *testing.T) {
 	}
 	for _, c := range []struct{ proxy, path, bad, want, good string }{
 		{"caddy", "/bin/caddy", absent, "install a current Caddy", fakeProgram},
-		{"caddy", "/bin/caddy version", "2.6.2\n", `"2.6.2", but routes need Caddy 2.10`, "v2.10.0 h1:a\n"},
+		{"caddy", "/bin/caddy version", "2.10.2\n", `"2.10.2", but routes need Caddy 2.11`, "v2.11.1 h1:a\n"},
 		{"caddy", "/bin/caddy version", "v2.9.1 h1:a", `"v2.9.1", but`, "2.11.2"},
 		{"caddy", "/bin/caddy version", "unknown", `"unknown", but`, "v2.12.0-beta.1.0.20270101-18c309b5fa18 h1:a"},
 		{"caddy", "/bin/iptables", absent, "apt install iproute2 iptables", fakeProgram},

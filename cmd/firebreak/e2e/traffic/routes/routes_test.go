@@ -299,9 +299,7 @@ func (f *front) testVacant(t *testing.T) {
 
 	f.StopEdge()
 	writeFile(t, f.Routes.Certificates, "all.key", "half a key") // the restart must not turn TLS off
-	if f.kind != realproxy.Caddy {                               // that would wait 20 s for the edge
-		f.http.await(t, r, "503")
-	}
+	f.http.await(t, r, "503")
 	f.world.publish(t, home, asAdmin(startMachine(t, "api", "", host+"/new=admin")))
 	harness.Check(t, f.StartEdge(t.Context()))
 	f.http.await(t, request{host: host, target: "/new"}, "api")
