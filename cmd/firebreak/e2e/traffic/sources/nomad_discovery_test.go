@@ -139,6 +139,7 @@ func (c *nomadCatalog) randomService(j *randomJob, port, checks int) string {
 
 	text := fmt.Sprintf("service {\nname = %q\nprovider = \"nomad\"\nport = \"p%d\"\naddress = %q\ntags = %s\n",
 		j.name+oneOf(j.rng, "-a", "-b"), port, address, c.w.encode([]string{"v2", "blue"}[:j.rng.IntN(3)]))
+	text += "meta {\nfirebreak-service = \"http\"\n}\n" // the services of one name are meant to share its requests
 	for n := range checks {
 		name := fmt.Sprint(port, "-", n)
 		j.checks = append(j.checks, name)
