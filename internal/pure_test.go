@@ -36,6 +36,7 @@ var pure = []string{
 	"internal/fleet/instant",
 	"internal/fleet/appreport",
 	"internal/fleet/coverage",
+	"internal/fleet/release",
 	"internal/fleet/route",
 	"internal/fleet/route/settingsgap",
 	"internal/fleet/trait",

@@ -18,7 +18,7 @@ const RoutesFile = "routes.json"
 
 // routeFile is the history of an edge's routes, as JSON.
 type routeFile struct {
-	Release   string           `json:"release"` // that has written it; empty for 0.6 and earlier
+	Release   string           `json:"release"` // that has written it; may be missing
 	Fleet     string           `json:"fleet"`
 	Home      string           `json:"home"`
 	Routes    []route.Route    `json:"routes"`
@@ -66,7 +66,7 @@ func (r *Routes) Load(data []byte, fleetName string) error {
 	return nil
 }
 
-// SavedBy returns the release that wrote the file that Load has read. It is empty for 0.6 and earlier.
+// SavedBy returns the release that wrote the file that Load has read. It is empty if the file does not say.
 func (r *Routes) SavedBy() string { return r.savedBy }
 
 // dropListWithoutLabels forgets the loaded list of apps if the last-good file has no labels.

@@ -127,14 +127,14 @@ func (m *mirror) removePool(app, name string) {
 // update returns what the client lacks, and assumes that it arrives.
 func (m *mirror) update() *update {
 	m.markChanges()
-	views := views{catalog: m.catalog, byApp: map[string]catalog.View{}}
 	if m.routes != nil {
-		m.updateRoutes(views)
+		m.updateRoutes()
 	}
 	for _, app := range slices.Sorted(maps.Keys(m.dirty)) {
-		view := newIndexedView(views.of(app))
+		view, _ := m.catalog.Lookup(app)
+		indexed := newIndexedView(view)
 		for _, name := range slices.Sorted(maps.Keys(m.pools[app])) {
-			m.pools[app][name].update(m.next, view, m.catalog.Locality())
+			m.pools[app][name].update(m.next, indexed, m.catalog.Locality())
 		}
 	}
 	u := m.next
@@ -157,19 +157,4 @@ func (m *mirror) markChanges() {
 			m.dirty[app] = struct{}{}
 		}
 	}
-}
-
-// views looks each app up once, so that the routes and the pools of an update agree.
-type views struct {
-	catalog *catalog.Client
-	byApp   map[string]catalog.View
-}
-
-func (v views) of(app string) catalog.View {
-	view, found := v.byApp[app]
-	if !found {
-		view, _ = v.catalog.Lookup(app)
-		v.byApp[app] = view
-	}
-	return view
 }

@@ -15,9 +15,9 @@ type routes struct {
 }
 
 // updateRoutes adds the changes of the routes to the next update, and adds and removes their pools.
-func (m *mirror) updateRoutes(views views) {
+func (m *mirror) updateRoutes() {
 	r := m.routes
-	list := views.of(catalog.AllApps)
+	list, _ := m.catalog.Lookup(catalog.AllApps)
 	if !list.Whole {
 		return
 	}

@@ -59,8 +59,8 @@ func (p *plan) addCluster(pool backend.Pool) {
 	}
 }
 
-// addClustersWithoutHosts adds the clusters to which the routes of release 0.6 lead. A client that still has those
-// routes would answer 503 if its first list of clusters lacked them.
+// addClustersWithoutHosts adds the clusters to which the routes of the previous release lead. A client that still has
+// those routes would answer 503 if its first list of clusters lacked them.
 func (p *plan) addClustersWithoutHosts() {
 	for _, r := range p.table.All() {
 		pool := backend.PoolOf(r)

@@ -11,8 +11,8 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
-// checkHosts names the machines that serve a route under release 0.6 although they do not name its host. One without
-// a label is an error. A region with only other hosts is a note, because it may run staging.
+// checkHosts names the machines that serve a route under the previous release although they do not name its host.
+// One without a label is an error. A region with only other hosts is a note, because it may run staging.
 func checkHosts(table *route.Table, apps map[string]*core.App) (notes []string, err error) {
 	var errs []error
 	for _, r := range table.All() {

@@ -38,7 +38,7 @@ func checkPaths(f *config.Edge) (notes []string, err error) {
 		return []string{fmt.Sprintf("the paths to other regions were not checked: %v", err)}, nil
 	}
 	apps := c.Ready()
-	if c.KeepRoutes && c.Routes.SavedBy() == "" {
+	if c.KeepRoutes && c.Routes.SavedBy() == "" { // the restart is an upgrade
 		notes, err = checkHosts(c.Routes.Table(time.Now()), apps)
 		return notes, errors.Join(err, closedPaths(c, source.ID().Name))
 	}
