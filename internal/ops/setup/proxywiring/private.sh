@@ -23,7 +23,7 @@ admitted() {
 
 # copy_route WORDS... takes a line of 'ip route'. It copies a bridge's route from the main table.
 copy_route() {
-  case $* in *" table "*) return ;; esac
+  case $* in *" table "*) return 0 ;; esac
   if [ "${2-}" = dev ] && [ "$1" != default ] && admitted "$3"; then
     ip route replace "$1" dev "$3" table $table protocol kernel || true # the bridge may be gone again
   fi
@@ -32,7 +32,7 @@ copy_route() {
 # put_rule_first keeps the rule ahead of others, such as a VPN's, that would find a route to a neighbour.
 put_rule_first() {
   first=$(ip -4 rule | grep -v '^0:.from all lookup local' | head -n 1)
-  case $first in *" lookup $table "*) return ;; esac
+  case $first in *" lookup $table"*) return 0 ;; esac
   first=${first%%:*}
   old=$(ip -4 rule list table $table | cut -d: -f1)
   ip rule add priority $((first > 0 ? first - 1 : 0)) from $address table $table protocol kernel || return 0

@@ -132,6 +132,9 @@ func TestOnlyTheHostAndItsContainersReachThePrivateAddress(t *testing.T) {
 	for _, from := range admitted {
 		must(t, dial(from, PrivateIP+":80", time.Minute))
 	}
+	if all := h.run("ip", "rule"); !strings.Contains(all, "32763:\tfrom "+PrivateIP) {
+		t.Errorf("the rule has moved more than once:\n%s", all)
+	}
 	stop()
 	for _, from := range neighbours {
 		must(t, dial(from, h.IP+":80", time.Minute))
