@@ -162,6 +162,8 @@ var reportedWarningRows = []Row{
 		Text: []string{"The proxy has not obtained or renewed a certificate for {hosts}, so HTTPS fails there, or will soon."},
 		Steps: []Step{
 			{Text: "Check that DNS leads each name to this edge, and that ports 80 and 443 are open. The proxy's log has the CA's answer."},
+			{Text: "If the log has no order, many names have used up the edge's budget of orders: fix those, or wait for it to refill."},
+			{Text: "If Traefik's certificates last less than 90 days, set 'proxy.acme_lifetime' in the edge's configuration file, and join again."},
 			limitDomains,
 		},
 	},

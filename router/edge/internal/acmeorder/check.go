@@ -8,11 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certdir"
 )
 
@@ -24,7 +21,7 @@ const (
 	checksAtOnce = 8                // for the home's names, and again for the others
 	retryEvery   = 15 * time.Second // between two checks of a name that lacks a certificate
 	verifyEvery  = 10 * time.Minute // between two checks of a name that has one
-	shakeWithin  = 2 * time.Second  // for all handshakes of one look, or before one change
+	shakeWithin  = 2 * time.Second  // for a handshake, and for all those before one change
 
 	grace = 5 * time.Minute // how long a name may lack a certificate; a proxy that starts may still be loading it
 )
@@ -58,39 +55,32 @@ func (s *Schedule) confirmOrders(ctx context.Context) {
 		return
 	}
 	hasMarker, runs := s.cfg.Network.Loaded(ctx, marker)
-	if s.confirm(hosts, hasMarker, runs) {
-		wakeup.Send(s.unsaved)
-		s.cfg.Changed()
-	}
-}
-
-// confirm applies Traefik's answer to names that were ordering, and reports whether one of them waits now.
-func (s *Schedule) confirm(hosts []string, hasMarker, runs bool) (confirmed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	for _, host := range hosts {
-		switch n := s.Names[host]; {
-		case n == nil || n.State != ordering:
-		case !runs:
-			n.Ordered = time.Now()
-		case hasMarker || time.Since(n.Ordered) >= loadWithin:
-			n.enter(waiting, time.Now())
-			confirmed = true
-		}
+		s.update(host, func(n *name) {
+			switch {
+			case n.State != ordering:
+			case !runs:
+				n.Ordered = time.Now()
+			case hasMarker || time.Since(n.Ordered) >= loadWithin:
+				n.enter(waiting, time.Now())
+			}
+		})
 	}
-	return confirmed
 }
 
 // check looks at the next few names of the home, or of other regions. So no number of foreign names delays
 // the home's.
 func (s *Schedule) check(ctx context.Context, atHome bool) {
-	hosts := s.nextChecks(atHome)
-	s.shakeHands(ctx, hosts, func(*name) {})
-	var lookups sync.WaitGroup
-	for _, host := range hosts {
-		lookups.Go(func() { s.lookUp(ctx, host) })
+	var checks sync.WaitGroup
+	for _, host := range s.nextChecks(atHome) {
+		checks.Go(func() {
+			if s.lacksCertificate(ctx, host) {
+				answer := s.cfg.Network.Addresses(ctx, host)
+				s.update(host, func(n *name) { n.noteAnswer(answer) })
+			}
+		})
 	}
-	lookups.Wait()
+	checks.Wait()
 
 	s.mu.Lock()
 	due := len(s.due(time.Now())) > 0 && !s.mayCancel(time.Now())
@@ -126,61 +116,30 @@ func (n *name) clearLack() {
 	n.failing = false
 }
 
-// lookUp notes the addresses of a name that has no certificate.
-func (s *Schedule) lookUp(ctx context.Context, host string) {
-	s.mu.Lock()
-	n := s.Names[host]
-	needed := n != nil && n.State != certified
-	s.mu.Unlock()
-	if !needed {
-		return
-	}
-	answer := s.cfg.Network.Addresses(ctx, host)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if n.noteAnswer(answer) {
-		wakeup.Send(s.unsaved)
-	}
-}
-
-// shakeHands notes which certificates the proxy shows. For each name that the proxy has answered, it then
-// calls answered while it holds mu.
-func (s *Schedule) shakeHands(ctx context.Context, hosts []string, answered func(*name)) {
+// lacksCertificate makes a handshake, and notes its result. It returns false if the proxy does not answer.
+func (s *Schedule) lacksCertificate(ctx context.Context, host string) (lacks bool) {
 	ctx, cancel := context.WithTimeout(ctx, shakeWithin)
 	defer cancel()
-	var returns bool
-	var handshakes errgroup.Group
-	handshakes.SetLimit(checksAtOnce)
-	for _, host := range hosts {
-		handshakes.Go(func() error {
-			leaf, err := s.cfg.Network.Certificate(ctx, host)
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if n := s.Names[host]; n != nil && err == nil {
-				waited := n.State == waiting
-				s.noteCertificate(host, leaf, time.Now())
-				returns = returns || waited && n.State == certified
-				answered(n)
-			}
-			return nil
-		})
+	leaf, err := s.cfg.Network.Certificate(ctx, host)
+	if err != nil {
+		return false
 	}
-	_ = handshakes.Wait() // none returns an error
-	if returns {
-		s.cfg.Changed()
-	}
+	s.update(host, func(n *name) {
+		s.noteCertificate(n, host, leaf)
+		lacks = n.State != certified
+	})
+	return lacks
 }
 
 // noteCertificate applies the result of a handshake. The caller holds mu.
-func (s *Schedule) noteCertificate(host string, leaf *x509.Certificate, now time.Time) {
-	n := s.Names[host]
+func (s *Schedule) noteCertificate(n *name, host string, leaf *x509.Certificate) {
+	now := time.Now()
 	valid := leaf != nil && leaf.VerifyHostname(host) == nil && now.Before(leaf.NotAfter)
 	if valid && n.State != certified {
 		if n.Tries > 0 && !strings.Contains(s.CA, "letsencrypt.org") { // other CAs must only be spared the failures
 			s.Budget.Spent = max(0, s.Budget.Spent-1)
 		}
 		*n = name{State: certified, nextCheck: now.Add(retryEvery)}
-		wakeup.Send(s.unsaved)
 	}
 	switch {
 	case valid && now.Before(s.overdueAt(leaf)):
@@ -194,7 +153,6 @@ func (s *Schedule) noteCertificate(host string, leaf *x509.Certificate, now time
 	if !valid && n.failing && n.State == certified { // it has expired, or the proxy has lost it
 		n.State = loaded
 		n.Fresh = true
-		wakeup.Send(s.unsaved)
 	}
 }
 

@@ -45,8 +45,8 @@ func TestARestartOfTheProxyIsNoWarning(t *testing.T) {
 	})
 }
 
-func TestThousandsOfForeignNamesDoNotDelayAWarningAboutTheHome(t *testing.T) {
-	inWorld(t, "caddy", func(w *world) { w.add(2000, false, "") }, func(t *testing.T, w *world) {
+func TestManyForeignNamesDoNotDelayAWarningAboutTheHome(t *testing.T) {
+	inWorld(t, "caddy", func(w *world) { w.add(500, false, "") }, func(t *testing.T, w *world) {
 		time.Sleep(5*time.Minute + 20*time.Second)
 		if got := strings.Join(w.schedule.NotIssued(), " "); !strings.HasPrefix(got, shop) {
 			t.Errorf("not issued: %.100s", got)

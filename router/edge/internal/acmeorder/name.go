@@ -57,6 +57,13 @@ func (n *name) order(now time.Time) {
 	n.enter(ordering, now)
 }
 
+func (n *name) withdraw(byReload bool) {
+	if n.State == loaded {
+		n.State = waiting
+		n.Cut = byReload && !n.Cut && time.Since(n.Ordered) < orderTakes
+	}
+}
+
 // mayBeCut reports whether the last order might have succeeded, had no reload come.
 func (n *name) mayBeCut() bool {
 	return n.Cut && n.State == waiting && slices.ContainsFunc(n.Answers, func(answer string) bool { return answer != "" })
@@ -77,14 +84,12 @@ func (n *name) isDue(pauses []time.Duration, now time.Time) bool {
 	return passed >= pauses[min(max(n.Tries, 1), len(pauses))-1]
 }
 
-// noteAnswer reports whether an answer of DNS is news. The first is probably the one with which the order
-// has failed.
-func (n *name) noteAnswer(answer string) bool {
+// noteAnswer notes an answer of DNS. The first is probably the one with which the order has failed.
+func (n *name) noteAnswer(answer string) {
 	first := len(n.Answers) == 0
 	changed := !first && answer != "" && len(n.Answers) < maxAnswers && !slices.Contains(n.Answers, answer)
 	if first || changed {
 		n.Answers = append(n.Answers, answer)
 		n.Fresh = n.Fresh || changed
 	}
-	return first || changed
 }

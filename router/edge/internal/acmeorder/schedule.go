@@ -169,15 +169,33 @@ func (s *Schedule) Withdraw(ctx context.Context) (withdrawn bool) {
 	s.mu.Lock()
 	hosts := s.in(loaded)
 	s.mu.Unlock()
-	s.shakeHands(ctx, hosts, func(n *name) {
-		if n.State == loaded { // so the proxy has just shown no certificate
-			n.State = waiting
-			n.Cut = s.reloads && !n.Cut && time.Since(n.Ordered) < orderTakes
+	ctx, cancel := context.WithTimeout(ctx, shakeWithin)
+	defer cancel()
+	for _, host := range hosts {
+		if s.lacksCertificate(ctx, host) {
 			withdrawn = true
-			wakeup.Send(s.unsaved)
+			s.update(host, func(n *name) { n.withdraw(s.reloads) })
 		}
-	})
+	}
 	return withdrawn
+}
+
+// update changes a name while it holds mu, unless the name is forgotten. It then tells those who must know.
+func (s *Schedule) update(host string, change func(*name)) {
+	var before, after name
+	s.mu.Lock()
+	if n := s.Names[host]; n != nil {
+		before = *n
+		change(n)
+		after = *n
+	}
+	s.mu.Unlock()
+	if before.State != after.State || len(before.Answers) != len(after.Answers) {
+		wakeup.Send(s.unsaved)
+	}
+	if (before.State == waiting) != (after.State == waiting) {
+		s.cfg.Changed()
+	}
 }
 
 // NotIssued returns the names that have long lacked a certificate or its renewal, the home's first.

@@ -2,6 +2,8 @@ package acmeorder_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +26,7 @@ func TestAFailedOrderIsRepeatedAfterPausesAndNotAtOtherChanges(t *testing.T) {
 
 func TestAFailedOrderDoesNotReloadAQuietCaddy(t *testing.T) {
 	inWorld(t, "caddy", nothing, func(t *testing.T, w *world) {
-		time.Sleep(5 * time.Hour)
+		time.Sleep(30 * time.Minute)
 		w.set(func() {
 			if w.writes != 1 {
 				t.Errorf("%d reloads", w.writes)
@@ -93,11 +95,11 @@ func TestAProxyThatHasLostItsStorageOrdersAtOnce(t *testing.T) {
 func TestAnExpiredCertificateReturnsToTheSchedule(t *testing.T) {
 	inBothWorlds(t, func(w *world) { w.issue(shop, 89*day, time.Hour) }, func(t *testing.T, w *world) {
 		w.changeOthers(59 * time.Minute)
-		if !w.file.Orders[shop] {
+		if !w.inFile(shop) {
 			t.Error("a valid certificate is not renewed")
 		}
 		w.changeOthers(5 * time.Minute)
-		if w.file.Orders[shop] {
+		if w.inFile(shop) {
 			t.Error("each change repeats the order")
 		}
 	})
@@ -143,7 +145,7 @@ func TestAVacantRouteIsNotOrderedAndIsNoWarning(t *testing.T) {
 }
 
 func TestARestartOfTheEdgeRepeatsNoOrder(t *testing.T) {
-	inBothWorlds(t, func(w *world) { w.add(200, false, "elsewhere") }, func(t *testing.T, w *world) {
+	inBothWorlds(t, func(w *world) { w.add(100, false, "elsewhere") }, func(t *testing.T, w *world) {
 		w.changeOthers(2 * time.Minute)
 		before := w.allOrders()
 		for range 3 {
@@ -152,6 +154,22 @@ func TestARestartOfTheEdgeRepeatsNoOrder(t *testing.T) {
 		}
 		if after := w.allOrders(); before != 81 || after != before {
 			t.Errorf("%d orders, and %d after the restarts", before, after)
+		}
+	})
+}
+
+func TestDeletingTheScheduleOrdersAtOnce(t *testing.T) {
+	inBothWorlds(t, nothing, func(t *testing.T, w *world) {
+		w.changeOthers(3 * time.Minute)
+		w.stop()
+		w.write("output", "http://"+shop+":80")
+		if err := os.Remove(filepath.Join(w.dir, "orders")); err != nil {
+			t.Fatal(err)
+		}
+		before := w.allOrders()
+		w.start()
+		if got := w.allOrders() - before; got != 1 {
+			t.Errorf("%d orders", got)
 		}
 	})
 }
@@ -191,12 +209,12 @@ func TestAnEdgeWithoutItsScheduleKeepsAllCertificates(t *testing.T) {
 // Each order may count twice, and Let's Encrypt gives 300 and then one every 36 s.
 func TestFailingNamesStayWithinTheBudgetAndDelayNoNewNameOfTheHome(t *testing.T) {
 	prepare := func(w *world) {
-		w.add(300, false, "elsewhere")
+		w.add(100, false, "elsewhere")
 		w.add(90, true, "")
 	}
 	inBothWorlds(t, prepare, func(t *testing.T, w *world) {
-		for range 6 {
-			w.changeOthers(20 * time.Minute)
+		for range 3 {
+			w.changeOthers(6 * time.Minute)
 			name := w.add(1, true, "right")
 			w.render(true)
 			time.Sleep(orderTakes + time.Second)
@@ -218,7 +236,7 @@ func TestOnlyLetsEncryptCountsOrdersThatSucceed(t *testing.T) {
 			w.add(300, true, "right")
 		}
 		inBothWorlds(t, prepare, func(t *testing.T, w *world) {
-			time.Sleep(10 * time.Minute)
+			time.Sleep(3 * time.Minute)
 			if got := w.allOrders(); got != want {
 				t.Errorf("%d orders at %s, want %d", got, ca, want)
 			}

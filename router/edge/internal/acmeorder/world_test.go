@@ -138,9 +138,7 @@ func (w *world) load() {
 	w.writes++
 	write := w.writes
 	for host, orders := range w.file.Orders {
-		earlier := w.orders[host]
-		inProgress := w.proxy.Kind == "traefik" && len(earlier) > 0 && w.dns[host] == "right" && time.Since(w.begun) <= earlier[len(earlier)-1]+orderTakes
-		if !orders || w.certificates[host] != nil || inProgress {
+		if !orders || w.certificates[host] != nil || w.proxy.Kind == "traefik" && w.inProgress(host) {
 			continue
 		}
 		w.orders[host] = append(w.orders[host], time.Since(w.begun))
@@ -154,6 +152,16 @@ func (w *world) load() {
 			})
 		}
 	}
+}
+
+// inProgress reports whether the CA has not yet answered the last order of a name. Traefik begins no other then.
+func (w *world) inProgress(host string) bool {
+	takes := time.Second
+	if w.dns[host] == "right" {
+		takes = orderTakes
+	}
+	earlier := w.orders[host]
+	return len(earlier) > 0 && time.Since(w.begun) <= earlier[len(earlier)-1]+takes
 }
 
 func (w *world) issue(host string, age, left time.Duration) {
@@ -229,6 +237,11 @@ func (w *world) allOrders() (count int) {
 		}
 	})
 	return count
+}
+
+func (w *world) inFile(host string) (orders bool) {
+	w.set(func() { orders = w.file.Orders[host] })
+	return orders
 }
 
 func (w *world) serves(host string) bool {

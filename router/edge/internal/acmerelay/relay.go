@@ -22,6 +22,7 @@ const (
 	Path = "/.well-known/acme-challenge/"
 
 	hostHeader    = "Firebreak-Host"    // has the host name of the CA's request
+	schemeHeader  = "Firebreak-Scheme"  // by which Caddy serves that host; absent means https
 	relayedHeader = "Firebreak-Relayed" // marks a request from another edge
 
 	askWithin   = 3 * time.Second // with exchangeWithin, less than the 10 s for which Let's Encrypt waits
@@ -51,8 +52,8 @@ func NewRelay(peers func(ctx context.Context, host string) []string, httpsPort s
 	}
 }
 
-// ServeHTTP answers a challenge that another edge knows. It redirects any other to HTTPS, as Caddy does
-// with all requests, because an app may have ordered a certificate of its own.
+// ServeHTTP answers a challenge that another edge knows. If the host has HTTPS, it redirects any other
+// there, as Caddy does with all requests, because an app may have ordered a certificate of its own.
 func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	host := req.Header.Get(hostHeader)
 	token := strings.TrimPrefix(req.URL.Path, Path)
@@ -63,6 +64,10 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if answer := r.askAll(req.Context(), host, token); answer != "" {
 		w.Header().Set("Content-Type", "text/plain")
 		_, _ = io.WriteString(w, answer) // the CA may have left
+		return
+	}
+	if scheme := req.Header.Get(schemeHeader); scheme != "" && scheme != "https" {
+		http.NotFound(w, req)
 		return
 	}
 	to := url.URL{Scheme: "https", Host: strings.TrimSuffix(net.JoinHostPort(host, r.httpsPort), ":443"), Path: Path + token}

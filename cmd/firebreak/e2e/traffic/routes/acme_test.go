@@ -74,6 +74,7 @@ func (f *front) checkNoOrderIsRepeated(t *testing.T, log string, begun time.Time
 		}
 		return nil
 	})
+	before := failures()
 	for _, app := range []string{"first", "second", "third"} {
 		if app == "third" {
 			f.StopEdge()
@@ -84,8 +85,10 @@ func (f *front) checkNoOrderIsRepeated(t *testing.T, log string, begun time.Time
 		harness.Await(t, "a certificate for "+host, func() error { return f.https.checkIssuer(host, "Pebble") })
 		harness.Check(t, f.https.checkIssuer("shop."+plain, "Pebble"))
 	}
-	if got, tries := failures(), 1+int(time.Since(begun)/time.Minute); got > tries*perTry {
-		t.Errorf("%d failed orders in %v", got, time.Since(begun))
+	// The first try may be unfinished. After a minute, the schedule and Caddy itself may each try again.
+	allowed := perTry - 1 + 2*perTry*int(time.Since(begun)/time.Minute)
+	if got := failures() - before; got > allowed {
+		t.Errorf("%d more orders have failed within %v", got, time.Since(begun))
 	}
 }
 
@@ -106,7 +109,7 @@ func awaitOrdersWithdrawn(t *testing.T, f *front) {
 // The CA reaches only the first edge, so the second gets its certificates only if challenges are passed on.
 func TestCaddysBehindOneNameEachGetACertificate(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true})
-	w.publish(t, home, startMachine(t, "web", "", "shop."+plain))
+	w.publish(t, home, startMachine(t, "web", "", "shop."+plain, "*.w."+plain))
 	var ca string
 	start := func(name, peer string) *front {
 		f := w.startFront(t, realproxy.Caddy, func(cfg *realproxy.Config) {
@@ -131,10 +134,14 @@ func TestCaddysBehindOneNameEachGetACertificate(t *testing.T) {
 		f.http.await(t, request{host: "unknown." + plain, target: challenge}, "404")
 	}
 
-	// Only the second Caddy has this name, and the first has a default site.
-	first.addSite(t, fmt.Sprintf("%s {\n\trespond /.well-known/* \"%s.%s\"\n\trespond 403\n}\n", first.Routes.HTTP, token("y"), token("k")))
-	second.addSite(t, fmt.Sprintf("https://early.%s%s {\n\ttls {\n\t\tca %s\n\t}\n}\n", plain, second.Routes.HTTPS, ca))
-	harness.Await(t, "a certificate for a name that the first edge lacks", func() error { return second.https.checkIssuer("early."+plain, "Pebble") })
+	// Only the second Caddy has these names. At the first, they lead to a default site and to a wildcard.
+	first.addSite(t, fmt.Sprintf("%s {\n respond /.well-known/* %s.%s\n respond 403\n}\n", first.Routes.HTTP, token("y"), token("k")))
+	early := []string{"early." + plain, "early.w." + plain}
+	second.addSite(t, fmt.Sprintf("%s, %s {\n tls {\n ca %s\n }\n}\n", early[0], early[1], ca))
+	for _, host := range early {
+		harness.Await(t, "a certificate for "+host, func() error { return second.https.checkIssuer(host, "Pebble") })
+	}
+	harness.Check(t, second.http.check(request{host: early[0], target: challenge}, "308")) // no peer answers for an own site
 	harness.Check(t, first.http.check(request{host: "unknown." + plain}, "403"))
 	harness.Check(t, first.http.check(request{host: "other.test", target: "/.well-known/acme-challenge/" + token("y")}, "200"))
 }
