@@ -38,7 +38,6 @@ var pure = []string{
 	"internal/fleet/coverage",
 	"internal/fleet/release",
 	"internal/fleet/route",
-	"internal/fleet/route/settingsgap",
 	"internal/fleet/trait",
 	"internal/fleet/certexpiry",
 	"internal/fleet/alarm",

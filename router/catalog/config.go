@@ -102,6 +102,10 @@ type Config struct {
 	// 2 s. A catalog with Home calls it to answer `firebreak wait`. Loaded may be nil.
 	Loaded func(ctx context.Context, app string) error
 
+	// Settings is for a proxy that has settings of its own for URLs, such as logins. For `firebreak explain`, it names
+	// those of a host name and a clean path, or says why they close that URL. It must not block, and may be nil.
+	Settings func(host, path string) (text string, closed bool)
+
 	// The fleet expects a catalog that it has seen, and `firebreak status` says when one is
 	// missing. With Unlisted or NoCanary, it expects the catalog only after SetReport. It always
 	// expects one with JoinDir.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/decision"
@@ -32,6 +33,11 @@ func (r *requester) answerRoutes() {
 	table.Home = c.cfg.Home
 	table.Domains = c.core.Domains
 	table.Starting = !c.core.Routes.Started()
+	if c.cfg.Settings != nil && r.routeQuery.GetPath() != "" {
+		text, closed := c.cfg.Settings(r.routeQuery.GetHost(), r.routeQuery.GetPath())
+		table.Settings = strings.ToValidUTF8(text, "?")
+		table.Closed = closed
+	}
 	r.routeQuery = nil
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_RouteTable{RouteTable: table}})
 }

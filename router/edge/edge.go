@@ -71,6 +71,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/acmerelay"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certwatch"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
 	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
@@ -136,6 +137,7 @@ type Edge struct {
 	facts     *facts.Monitor
 	templates *template.Renderer
 	https     *certwatch.Watcher
+	gate      *settings.Gate // nil without routes
 	pools     *poolstream.Server
 	checkers  *progress.Checkers
 	dns       *nameserver.Server // nil for none, as are the next four
@@ -149,7 +151,6 @@ type Edge struct {
 	lag      proxyLag
 	absence  proxyAbsence
 	refusals refusalAges
-	settings settingsReport // owned by report
 }
 
 // New opens the listeners and reads the last-good file. Run starts the work and closes the
@@ -164,6 +165,7 @@ func New(cfg Config) (*Edge, error) {
 	if err := errors.Join(e.openCatalog(), e.openFacts(), cfg.Registry.Register(gauges{e})); err != nil {
 		return nil, err
 	}
+	e.openGate()
 	var opened []io.Closer
 	for _, open := range []func() (io.Closer, error){e.openDNS, e.openResolver, e.openAdmin, e.openTemplates, e.openPools, e.openXDS, e.openMetrics} {
 		c, err := open()
@@ -189,7 +191,7 @@ func (e *Edge) openCatalog() (err error) {
 	e.catalog, err = catalog.New(catalog.Config{
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
-		Loaded: e.loaded, Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
+		Loaded: e.loaded, Settings: e.explainSettings, Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
 		OnHang:     func() {}, // the proxy is another process, and an alarm says that it hangs
 		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
 		Routes: e.routes, Domains: cfg.Proxy.Domains, MaxForeignRoutes: cfg.Proxy.ForeignLimit(),
@@ -243,6 +245,7 @@ func (e *Edge) openTemplates() (_ io.Closer, err error) {
 	cfg := template.Config{Templates: e.cfg.Templates, Apps: e.cfg.Apps, Partial: e.cfg.Partial, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry}
 	cfg.Booting = e.recordBoot()
 	cfg.Routes = e.routes
+	cfg.Gate = e.gate
 	cfg.Proxy = e.cfg.Proxy
 	cfg.Unit = e.proxyUnit()
 	cfg.DNS = e.Addresses().DNS
@@ -285,7 +288,7 @@ func (e *Edge) openXDS() (_ io.Closer, err error) {
 	}
 	e.xds, err = xds.Open(xds.Config{
 		Checkers: e.checkers, Also: e.pools.Register, Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial,
-		Proxy: e.cfg.Proxy, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
+		Proxy: e.cfg.Proxy, Gate: e.gate, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
 		CertificateCopies: template.CertificateCopies(e.cfg.Templates), ListenersFile: listeners, PoolSocket: e.cfg.Pools.Socket,
 	})
 	return e.xds, err
@@ -332,12 +335,14 @@ func (e *Edge) Run(ctx context.Context) error {
 	if e.resolver != nil {
 		start(e.resolver.Run) // its answers do not depend on machines
 	}
+	awaitNews := e.startGate(start)
 	e.catchUp(ctx)
-	start(e.templates.Run)
 	start(e.https.Run)
 	if e.dns != nil {
 		start(e.dns.Run)
 	}
+	awaitNews()
+	start(e.templates.Run)
 	if e.xds != nil {
 		start(e.xds.Run)
 	}

@@ -45,7 +45,7 @@ func (e *Edge) currentReport() catalog.Report {
 		Version: e.cfg.Version, NotReady: e.Ready() != nil, CertificateEnds: e.cfg.Identity.NotAfter(), ServesAllApps: e.servesAllApps(),
 		Permanent: !e.cfg.ShortLived, MapAge: e.mapAge(), Metrics: e.scrapeAddress(), Facts: e.facts.Facts(raised[:min(len(raised), maxAlarms)]),
 	}
-	r.Facts.Warnings = slices.Concat(e.routeWarnings(), e.https.Result().Warnings, e.templates.Warnings(time.Now())).Proto()
+	r.Facts.Warnings = slices.Concat(e.routeWarnings(), e.gate.Warnings(), e.https.Result().Warnings, e.templates.Warnings(time.Now())).Proto()
 	r.Facts.RouteSettings = e.routeSettings()
 	for _, a := range alarm.FindingsOf(r.Facts) {
 		r.Alarms = append(r.Alarms, catalog.Alarm{Kind: string(a.Kind), Text: a.Text})

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -114,7 +115,7 @@ func (e *Edge) loaded(ctx context.Context, app string) error {
 			server.Refresh(app)
 		}
 	}
-	if err := e.templates.Loaded(app); err != nil {
+	if err := cmp.Or(e.templates.Loaded(app), e.holdAtHome(app)); err != nil {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)

@@ -8,7 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -24,6 +26,6 @@ func (h *handler) matchRoute(ctx context.Context, r *http.Request) (any, error) 
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	tables, err := h.Routes(ctx, q.Get("edge"), &routerv1.RouteQuery{Host: u.Host})
+	tables, err := h.Routes(ctx, q.Get("edge"), &routerv1.RouteQuery{Host: u.Host, Path: printable.Clip(u.Path, 2*route.MaxPath)})
 	return tables.Match(u), err
 }

@@ -108,7 +108,7 @@ var proxyRows = []Row{
 	{
 		Cause: XDSSettings, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Invalid settings of a route",
 		Text:    []string{"Envoy cannot use the settings in {file}, so their routes answer 503: {detail}."},
-		Steps:   []Step{{Text: "Correct or remove {file}."}},
+		Steps:   []Step{{Text: "Correct or remove {file}."}, {Text: "The files add up, so {remedy}."}},
 		Subject: []string{"file"},
 	},
 	{

@@ -37,13 +37,14 @@ const (
 	HTTPSNotIssued  Cause = "https-not-issued"
 	HTTPSExpires    Cause = "https-expires"
 	SettingsMissing Cause = "settings-missing"
+	SettingsAwaited Cause = "settings-awaited"
 	EditUndone      Cause = "edit-undone"
 )
 
 // warningRows are not in the Table, so no process can raise them as alarms.
 // A closed path causes spills and failed requests, so it comes first.
 var warningRows = slices.Concat(
-	[]Row{pathClosedRow, requestsFailRow}, appWarningRows, reportedWarningRows, []Row{globalsUnreachedRow, settingsMissingRow},
+	[]Row{pathClosedRow, requestsFailRow}, appWarningRows, reportedWarningRows, []Row{globalsUnreachedRow},
 )
 
 // WarningRows returns the rows of all warnings, the most urgent first.
@@ -115,17 +116,9 @@ var appWarningRows = []Row{
 	},
 }
 
-// settingsMissingRow is the warning that an observer finds by comparing edges.
-var settingsMissingRow = Row{
-	Cause: SettingsMissing, Kind: Settings, Severity: Warning, Alert: "FirebreakWarning", Title: "Route served without its settings",
-	Text: []string{
-		"The route {route} has settings at {edges}, but none at this edge, so a login in them does not protect it here.",
-		"Settings are also missing for {others}.",
-	},
-	Steps: []Step{
-		{Text: "Copy the settings to this edge's directory 'proxy.settings', which is /etc/firebreak/routes by default."},
-		{Text: "If the route needs none here, create an empty file there, named {file} with your proxy's extension."},
-	},
+var supplySettings = []Step{
+	{Text: "Copy that file to this edge's directory 'proxy.settings', which is /etc/firebreak/routes by default."},
+	{Text: "If this edge does not need it, create a file there that has only a comment, named {file} with your proxy's extension."},
 }
 
 var limitDomains = Step{Text: "If this edge should not serve a name, list the others in 'proxy.domains' in its configuration file, and restart it."}
@@ -139,6 +132,16 @@ var reportedWarningRows = []Row{
 			{Text: "Deploy the app with this route again."},
 			{Text: "If the route has ended on purpose, wait a day, or remove it", Command: firebreak("route", "remove", "{route}", "--home", "{home?}")},
 		},
+	},
+	{
+		Cause: SettingsAwaited, Kind: Settings, Severity: Warning, Alert: "FirebreakWarning", Title: "Route waits for its settings",
+		Text:  []string{"The route {route} answers 503 at this edge, which lacks the settings file {file} of edge {edge}.", othersToo},
+		Steps: supplySettings,
+	},
+	{
+		Cause: SettingsMissing, Kind: Settings, Severity: Warning, Alert: "FirebreakWarning", Title: "Route served without its settings",
+		Text:  []string{"This edge serves the route {route} without the settings file {file} of edge {edge}, so a login in it does not apply here.", othersToo},
+		Steps: supplySettings,
 	},
 	{
 		Cause: HoldsLost, Kind: Holds, Severity: Warning, Alert: "FirebreakWarning", Title: "Held changes forgotten",

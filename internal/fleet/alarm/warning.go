@@ -33,7 +33,7 @@ func (w *Warner) Find(fleet Fleet) []Alarm {
 		troubles := w.troublesOf(r, spills[r.Name], before, fleet.Now)
 		out = append(out, warningsOfApps(r, troubles, fleet.Now)...)
 	}
-	return MergeWarnings(out, settingsWarnings(fleet.Processes), reportedWarnings(fleet.Processes))
+	return MergeWarnings(out, reportedWarnings(fleet.Processes))
 }
 
 // MergeWarnings returns one list, with the most urgent warnings first.

@@ -139,4 +139,7 @@ const (
 	// SettingsGone is how long a route's settings file must be missing or empty before its settings end. Editors and
 	// shells remove or empty a file while they write it, and its login must hold meanwhile.
 	SettingsGone = 2 * time.Second
+	// SettingsNews is the pause before an edge asks again which settings files the other edges have, and how
+	// long it waits for the answer.
+	SettingsNews = 3 * time.Second
 )

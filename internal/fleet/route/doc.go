@@ -26,5 +26,4 @@
 //	decision     keeps and merges the operators' decisions about routes
 //	routewire    converts an edge's routes to and from protobuf
 //	routeview    describes the routes of several edges, for commands, the page and alarms
-//	settingsgap  finds the routes that have settings at one edge and none at another
 package route

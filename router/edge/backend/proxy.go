@@ -29,6 +29,9 @@ type Proxy struct {
 	TrustedBalancers []string  // see Balancers
 }
 
+// IsPublic reports whether the proxy serves routes, and not only calls between apps.
+func (p Proxy) IsPublic() bool { return p.HTTP != "" || p.HTTPS != "" }
+
 // Idle returns how long a request or stream may pass no data.
 func (p Proxy) Idle() time.Duration {
 	if idle, err := time.ParseDuration(p.IdleTimeout); err == nil {
@@ -59,4 +62,13 @@ func (p Proxy) Balancers() (ranges []netip.Prefix) {
 		}
 	}
 	return ranges
+}
+
+func (p Proxy) parsedDomains() (domains []string) {
+	for _, text := range p.Domains {
+		if domain, err := route.ParseDomain(text); err == nil {
+			domains = append(domains, domain)
+		}
+	}
+	return domains
 }

@@ -53,21 +53,24 @@ type caddyAction struct {
 	Secure   bool   // the hosts are served with TLS
 	Mixed    bool   // see Site.MixedSettings
 
-	path     string
-	wildcard bool
+	path            string // a regular expression
+	spelled, length int    // of the path's case-sensitive start, and of all of it
+	wildcard        bool
 }
 
 // Regexp returns a regular expression for a host followed by a clean path. It captures the host.
 func (r *CaddyRule) Regexp() string {
-	return "^((?i)" + strings.Join(r.hosts, "|") + ")[.]?" + toRegexp.Replace(r.path) + "(?:/|$)"
+	return "^((?i)" + strings.Join(r.hosts, "|") + ")[.]?" + r.path + "(?:/|$)"
 }
 
-// rank puts exact hosts first, and then longer paths.
+// rank puts exact hosts first, and then keeps the order of Site.Parts.
 func (r *CaddyRule) rank() int {
+	const step = route.MaxPath + 1
+	rank := -r.spelled*step - r.length
 	if r.wildcard {
-		return route.MaxPath + 1 - len(r.path)
+		rank += step * step
 	}
-	return -len(r.path)
+	return rank
 }
 
 // isSecure reports whether Caddy or Traefik serves a site with TLS. No ACME server can reach localhost.
@@ -115,10 +118,12 @@ func (p *pass) caddyBlock(sites []Site) (b CaddyBlock) {
 	for _, s := range sites {
 		b.Hosts = append(b.Hosts, s.Host)
 		domains["*"+s.Host[strings.IndexByte(s.Host+".", '.'):]] = true
-		mixed := s.MixedSettings()
-		for _, r := range s.Routes {
-			matched, _ := p.routing.table.Match(r.Host, r.Path) // a wildcard or a settings file may have added r
-			action := caddyAction{Pool: p.caddyPoolOf(matched.Pattern), Protocol: "closed", Settings: include(&b.Settings, r.Settings), Mixed: mixed, path: r.Path}
+		for _, r := range s.Parts {
+			matched, _ := p.routing.table.Match(r.Host, r.spelled()) // a wildcard or a settings file may have added r
+			action := caddyAction{Pool: p.caddyPoolOf(matched.Pattern), Protocol: "closed", Settings: include(&b.Settings, r.Settings), Mixed: s.MixedSettings}
+			action.path = r.PathRegexp()
+			action.spelled = len(r.spelled())
+			action.length = len(r.Path)
 			if !r.Broken {
 				action.Protocol = r.Protocol
 				include(&b.Protocols, r.Protocol)

@@ -20,17 +20,19 @@ import (
 type userFiles struct {
 	certificates *certdir.Set
 	settings     *settings.Set
+	news         int // the version of what other edges have
 }
 
 // directories polls the directories of certificates and settings.
 type directories struct {
 	certificates *certdir.Dir
 	settings     *settings.Dir
+	gate         *settings.Gate
 	last         userFiles
 }
 
 func newDirectories(cfg Config, files []Spec) directories {
-	d := directories{certificates: certdir.New(cfg.Proxy.Certificates), settings: settings.New(cfg.Proxy.Settings)}
+	d := directories{certificates: certdir.New(cfg.Proxy.Certificates), settings: settings.New(cfg.Proxy.Settings, cfg.Proxy.Kind), gate: cfg.Gate}
 	d.certificates.Restore(CertificateCopies(files), time.Now())
 	return d
 }
@@ -44,9 +46,13 @@ func CertificateCopies(files []Spec) (dirs []string) {
 }
 
 // CheckRestart returns what an edge that starts now could not serve with these directories of certificates
-// and settings. A running edge hides such problems, because it keeps what it has last read.
-func CheckRestart(proxy backend.Proxy, files []Spec) error {
-	errs := settings.New(proxy.Settings).Read().Unusable()
+// and settings. A running edge hides such problems, because it keeps what it has last read. data is its data directory.
+func CheckRestart(proxy backend.Proxy, files []Spec, data string) error {
+	set := settings.New(proxy.Settings, proxy.Kind).Read()
+	errs := []error{set.Unusable()}
+	if settings.Predates(data) {
+		errs = append(errs, set.Reinterpreted())
+	}
 	_, err := os.Stat(proxy.Certificates)
 	hasCopies := func(dir string) bool { return len(certdir.New(dir).Read(time.Now()).All()) > 0 }
 	if proxy.Certificates != "" && err != nil && slices.ContainsFunc(CertificateCopies(files), hasCopies) {
@@ -58,7 +64,7 @@ func CheckRestart(proxy backend.Proxy, files []Spec) error {
 // read reports whether something has changed since the last call.
 func (d *directories) read() bool {
 	before := d.last
-	d.last = userFiles{d.certificates.Read(time.Now()), d.settings.Read()}
+	d.last = userFiles{d.certificates.Read(time.Now()), d.settings.Read(), d.gate.Version()}
 	return d.last != before
 }
 
@@ -147,4 +153,12 @@ func (r *Renderer) UserFiles() (*certdir.Set, *settings.Set) {
 		}
 	}
 	return nil, nil
+}
+
+// Refuses reports whether the proxy refuses some settings.
+func (r *Renderer) Refuses(s settings.Sum) bool {
+	return slices.ContainsFunc(r.jobs, func(j *job) bool {
+		seen := j.accepted.Load()
+		return seen != nil && seen.rejected[settingsPartOf(s)] != nil
+	})
 }

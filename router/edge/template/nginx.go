@@ -5,10 +5,14 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
-// nginxToken matches a comment, a quoted string, a word, or punctuation.
-var nginxToken = regexp.MustCompile(`#.*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|(?:\$\{\w+\}|[^\s;{}])+|[;{}]`)
+// nginxHeader matches a directive that sets a header, and captures the module and the header's name.
+var nginxHeader = regexp.MustCompile(`^(\w+)_set_header\s+["']?([^\s"']+)`)
+
+// nginxParams matches the directive that includes Debian's headers.
+var nginxParams = regexp.MustCompile(`^include\s+["']?(/etc/nginx/)?proxy_params["']?\s*;`)
 
 // NginxHeaders returns the directives that set the route's request headers, from pairs such as
 // "Host $host". It leaves out the headers of the settings, because nginx would send both values.
@@ -34,29 +38,18 @@ func (r Route) NginxRemovals(module string) string {
 
 // nginxHeadersIn returns, in lower case, the headers that settings set outside nested blocks. The module
 // is proxy or grpc.
-func nginxHeadersIn(settings, module string) map[string]bool {
+func nginxHeadersIn(text, module string) map[string]bool {
 	set := map[string]bool{}
-	depth := 0
-	previous := ""
-	for _, token := range nginxToken.FindAllString(settings, -1) {
-		word := strings.ToLower(strings.Trim(token, `"'`))
-		switch {
-		case token[0] == '#':
-			continue
-		case token == "{":
-			depth++
-		case token == "}":
-			depth--
-		case depth > 0:
-		case previous == module+"_set_header":
-			set[word] = true
-		case previous == "include" && module == "proxy" && strings.TrimPrefix(word, "/etc/nginx/") == "proxy_params": // Debian's
+	for _, statement := range settings.NginxStatements(text) {
+		if m := nginxHeader.FindStringSubmatch(statement); m != nil && m[1] == module {
+			set[strings.ToLower(m[2])] = true
+		}
+		if module == "proxy" && nginxParams.MatchString(statement) {
 			set["host"] = true
 			set["x-real-ip"] = true
 			set["x-forwarded-for"] = true
 			set["x-forwarded-proto"] = true
 		}
-		previous = word
 	}
 	return set
 }

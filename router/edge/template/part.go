@@ -16,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
 // One machine, route, certificate or settings file that makes an update fail must not stop the files for all
@@ -39,8 +40,9 @@ const (
 type part struct {
 	kind    partKind
 	app     string // of an app or a machine
-	name    string // an app, a pattern, the path of a file, or REGION/WORKER/ID
+	name    string // an app, a pattern, the paths of files, or REGION/WORKER/ID
 	content string // tells its versions apart
+	remedy  string // of settings
 }
 
 func appPartOf(app string) part { return part{kind: appPart, app: app, name: app} }
@@ -49,6 +51,10 @@ func routePartOf(r route.Route) part { return part{kind: routePart, name: r.Stri
 
 func poolPartOf(host string, r route.Route) part {
 	return part{kind: poolPart, name: host + r.Path, content: r.App + " " + r.Service + " " + r.Protocol}
+}
+
+func settingsPartOf(s settings.Sum) part {
+	return part{kind: settingsPart, name: s.Name(), content: s.Text, remedy: cmp.Or(s.Remedy(), "fix that file")}
 }
 
 // hash identifies a part in the stored list of those that have passed, so it must not change.
@@ -145,10 +151,11 @@ func (h *partHistory) problems() (problems []error) {
 		routePart:       "route %s is left out, because the proxy refuses it: %w",
 		poolPart:        "route %s answers 503, because the proxy refuses it: %w",
 		certificatePart: "certificate %s is left out until you replace it: %w",
-		settingsPart:    "the routes of %s answer 503 until you fix that file: %w",
 	}
 	for _, p := range sortedParts(h.rejected) {
-		if p.kind != machinePart {
+		if p.kind == settingsPart {
+			problems = append(problems, fmt.Errorf("the routes of %s answer 503 until you %s: %w", p.name, p.remedy, h.rejected[p].err))
+		} else if p.kind != machinePart {
 			problems = append(problems, fmt.Errorf(formats[p.kind], p.name, h.rejected[p].err))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certdir"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
 // Site is a host name or wildcard with its routes, as templates see it. Its names are validated, so
@@ -16,6 +17,14 @@ type Site struct {
 	Certificate *Certificate // nil for none
 	Routes      []Route      // the longest path first
 	Private     bool         // it belongs to the private listener
+
+	// Parts are the Routes, and further ones for the other spellings of the paths of settings files. Match
+	// them by PathRegexp, in this order.
+	Parts []Route
+
+	// MixedSettings says that the settings depend on the path. A path that the proxy and the app read
+	// differently could then avoid a login.
+	MixedSettings bool
 }
 
 // Name returns letters, digits and underscores that depend only on the host.
@@ -35,12 +44,6 @@ var toRegexp = strings.NewReplacer(".", "[.]", "*", "[^.]+")
 // HasRoot reports whether every path has a route.
 func (s Site) HasRoot() bool { return s.Routes[len(s.Routes)-1].Path == "" }
 
-// MixedSettings reports whether the settings depend on the path. A path that the proxy and the app read
-// differently could then avoid a login.
-func (s Site) MixedSettings() bool {
-	return slices.ContainsFunc(s.Routes, func(r Route) bool { return r.settingsPath != s.Routes[0].settingsPath })
-}
-
 // HasPlainPaths reports whether the site has a route with a path, and its routes have no settings and
 // only one protocol. A proxy can then serve all of them with the same directives.
 func (s Site) HasPlainPaths() bool {
@@ -56,19 +59,30 @@ type Route struct {
 	Broken                 bool   // its settings cannot be used, or the proxy refuses it
 	Closed                 bool   // it must answer 503: it is vacant, or broken
 
-	own          backend.Pool // see backend.PoolOf
-	settingsPath string
-	pass         *pass
+	own  backend.Pool // see backend.PoolOf
+	rest string       // the end of Path that matches in any letter case
+	sum  settings.Sum // zero if the route is broken
+	pass *pass
 }
 
 // Format prints the pattern. Without it, fmt would print all fields.
 func (r Route) Format(f fmt.State, _ rune) { fmt.Fprint(f, r.Host+r.Path) }
 
 // Name returns letters, digits and underscores that depend only on the host and the path.
-func (r Route) Name() string { return backend.SafeName(r.Host + r.Path) }
+func (r Route) Name() string {
+	return backend.SafeName(r.Host + r.Path + strings.Repeat(" ", len(r.rest)))
+}
 
 // PathRegexp returns a regular expression for the path, without anchors and backslashes.
-func (r Route) PathRegexp() string { return toRegexp.Replace(r.Path) }
+func (r Route) PathRegexp() string {
+	if r.rest == "" {
+		return toRegexp.Replace(r.Path)
+	}
+	return toRegexp.Replace(r.spelled()) + "(?i:" + toRegexp.Replace(r.rest) + ")"
+}
+
+// spelled returns the start of the path that is case-sensitive.
+func (r Route) spelled() string { return strings.TrimSuffix(r.Path, r.rest) }
 
 // Pool returns the name of the route's pool, or "" if the route is closed.
 func (r Route) Pool() string {
@@ -118,11 +132,14 @@ func (c Certificate) File() (string, error) {
 const maxPlainSites = 100
 
 // alike groups the sites that differ only in their hosts, their machines, and their paths if HasPlainPaths.
-// Each wildcard is a group of its own, and those come last.
+// Each wildcard is a group of its own, and those come last. The Routes of the result are the Parts.
 func alike(sites []Site) [][]Site {
 	var groups, wildcards [][]Site
 	index := map[string]int{}
 	for _, s := range sites {
+		if s.Parts != nil {
+			s.Routes = s.Parts
+		}
 		if s.Wildcard() {
 			wildcards = append(wildcards, []Site{s})
 			continue
@@ -140,12 +157,12 @@ func alike(sites []Site) [][]Site {
 }
 
 func (s Site) groupKey() string {
-	key := fmt.Appendf(nil, "%p %t ", s.Certificate, s.MixedSettings())
+	key := fmt.Appendf(nil, "%p %t ", s.Certificate, s.MixedSettings)
 	if s.HasPlainPaths() {
 		return string(key) + s.Routes[0].Protocol
 	}
 	for _, r := range s.Routes {
-		key = fmt.Appendf(key, "%q %s %t %q ", r.Path, r.Protocol, len(r.Endpoints()) == 0, r.Settings)
+		key = fmt.Appendf(key, "%q %s %t %q ", r.PathRegexp(), r.Protocol, len(r.Endpoints()) == 0, r.Settings)
 	}
 	return string(key)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/acmeorder"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certdir"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
 // routing is what one pass has computed for the functions about routes. A field is nil until the template
@@ -52,10 +53,15 @@ func (p *pass) sites() ([]Site, error) {
 	}
 	p.routing.table = p.admitted(table)
 	p.routing.sites = []Site{}
-	for _, s := range p.seen.user.settings.Split(p.routing.table.Sites()) {
-		site := Site{Host: s.Host, Certificate: p.certificate(p.usableCertificates().For(s.Host))}
-		for _, r := range s.Routes {
-			site.Routes = append(site.Routes, p.route(s.Host, r))
+	held := p.inputs.cfg.Gate.Admit(p.seen.user.settings, table)
+	for _, s := range p.seen.user.settings.Sites(p.routing.table) {
+		site := Site{Host: s.Host, Certificate: p.certificate(p.usableCertificates().For(s.Host)), MixedSettings: s.Mixed()}
+		for _, part := range s.Parts {
+			r := p.route(s.Host, part, held[part.Of])
+			site.Parts = append(site.Parts, r)
+			if part.Rest == "" {
+				site.Routes = append(site.Routes, r)
+			}
 		}
 		p.routing.sites = append(p.routing.sites, site)
 	}
@@ -74,15 +80,16 @@ func (p *pass) admitted(table *route.Table) *route.Table {
 	return route.NewTable(p.inputs.cfg.Catalog.Home(), routes, nil)
 }
 
-func (p *pass) route(host string, r route.Route) Route {
-	out := Route{Host: host, Path: r.Path, App: r.App, Service: r.Service, Protocol: r.Protocol, own: backend.PoolOf(r), pass: p}
-	out.Broken = !p.seen.admit(poolPartOf(host, r))
-	if file := p.seen.user.settings.For(host, r.Path); file != nil {
-		out.settingsPath = file.Path
-		out.Broken = out.Broken || file.Err != nil || !p.seen.admit(part{kind: settingsPart, name: file.Path, content: file.Text})
-		if !out.Broken {
-			out.Settings = file.Text
-		}
+func (p *pass) route(host string, of settings.Part, held bool) Route {
+	r := of.Route
+	out := Route{Host: host, Path: r.Path + of.Rest, rest: of.Rest, App: r.App, Service: r.Service, Protocol: r.Protocol, own: backend.PoolOf(r), pass: p}
+	out.Broken = !p.seen.admit(poolPartOf(host, r)) || held || of.Settings.Err != nil
+	if of.Settings.Text != "" && !out.Broken {
+		out.Broken = !p.seen.admit(settingsPartOf(of.Settings))
+	}
+	if !out.Broken {
+		out.sum = of.Settings
+		out.Settings = of.Settings.Text
 	}
 	out.Closed = out.Broken || r.Vacant()
 	return out
@@ -137,14 +144,16 @@ func (p *pass) privateSites() (sites []Site, err error) {
 
 // pools returns the distinct pools of the open routes and the private apps.
 func (p *pass) pools() ([]Pool, error) {
-	routes, err := p.routes()
+	sites, err := p.sites()
 	if err != nil {
 		return nil, err
 	}
 	pools, err := p.privateApps()
-	for _, r := range routes {
-		if !r.Closed {
-			pools = append(pools, r.pool())
+	for _, s := range sites {
+		for _, r := range s.Parts {
+			if !r.Closed {
+				pools = append(pools, r.pool())
+			}
 		}
 	}
 	slices.SortFunc(pools, func(a, b Pool) int {

@@ -19,6 +19,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
 // Stdout as Spec.To prints the text to Config.Stdout.
@@ -59,11 +60,12 @@ type Config struct {
 	Logger    *slog.Logger                 // nil discards
 	Metrics   prometheus.Registerer        // nil leaves metrics unregistered
 
-	Routes    bool          // the catalog keeps routes
-	Proxy     backend.Proxy // for the functions about routes
-	Unit      string        // the proxy's systemd unit, whose environment the checks get; empty for none
-	DNS       string        // IP:port of the edge's DNS server; empty for none
-	DNSDomain string        // empty means firebreak.internal
+	Routes    bool           // the catalog keeps routes
+	Proxy     backend.Proxy  // for the functions about routes
+	Gate      *settings.Gate // closes the new routes that lack settings; nil for none
+	Unit      string         // the proxy's systemd unit, whose environment the checks get; empty for none
+	DNS       string         // IP:port of the edge's DNS server; empty for none
+	DNSDomain string         // empty means firebreak.internal
 
 	Data           string // the edge's data directory; empty for none
 	ChallengeRelay string // host:port to which Caddy passes unknown ACME challenges; empty for none

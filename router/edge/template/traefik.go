@@ -82,15 +82,15 @@ func (p *pass) traefik() (Traefik, error) {
 		if s.Wildcard() && exceptions[s.Domain()] != nil {
 			host += " && !" + traefikHosts(exceptions[s.Domain()]...)
 		}
-		if s.MixedSettings() {
+		if s.MixedSettings {
 			host += " && !" + traefikUnclean
 		}
-		paths := traefikPaths(s.Routes)
-		for _, r := range s.Routes {
+		paths := traefikPaths(s.Parts)
+		for _, r := range s.Parts {
 			if _, added := names[r.Settings]; !added {
-				names[r.Settings] = out.addMiddlewares(r.Settings)
+				names[r.Settings] = out.addMiddlewares(r.sum.Texts())
 			}
-			rule := strings.Join(append([]string{host}, paths[r.Path]...), " && ")
+			rule := strings.Join(append([]string{host}, paths[r.PathRegexp()]...), " && ")
 			out.Routers = append(out.Routers, TraefikRouter{
 				Name: r.Name(), Pool: r.Pool(), Wildcard: s.Wildcard(),
 				Orders: p.routing.plan.Orders[s.Host] && !r.Closed, Secure: secure, Middlewares: names[r.Settings], Rule: rule,
@@ -157,25 +157,35 @@ func traefikExceptions(sites []Site) map[string][]string {
 	return exceptions
 }
 
-// traefikPaths returns the conditions on the path for each route of a site, by its path.
-func traefikPaths(routes []Route) map[string][]string {
-	if routes[0].Path == "" {
+// traefikPaths returns the conditions on the path for each part of a site, by its PathRegexp.
+func traefikPaths(parts []Route) map[string][]string {
+	if parts[0].Path == "" {
 		return nil
 	}
-	conditions := map[string][]string{}
-	for _, r := range routes {
-		conditions[r.Path] = []string{"!" + traefikDotSegments}
+	matcher := func(r Route) string {
+		return "PathRegexp(`^" + strings.ReplaceAll(r.PathRegexp(), "/", traefikSlash) + traefikSegmentEnd + "`)"
 	}
-	for _, r := range routes {
+	conditions := map[string][]string{}
+	for _, r := range parts {
+		conditions[r.PathRegexp()] = []string{"!" + traefikDotSegments}
+	}
+	for i, r := range parts {
 		if r.Path == "" {
 			continue
 		}
-		matcher := "PathRegexp(`^" + strings.ReplaceAll(r.PathRegexp(), "/", traefikSlash) + traefikSegmentEnd + "`)"
-		conditions[r.Path] = append(conditions[r.Path], matcher)
+		own := r.PathRegexp()
+		conditions[own] = append(conditions[own], matcher(r))
+		if r.rest != "" {
+			for _, earlier := range parts[:i] {
+				if overlap(earlier.Path, r.Path) {
+					conditions[own] = append(conditions[own], "!"+matcher(earlier))
+				}
+			}
+		}
 		for parent := r.Path; parent != ""; {
-			parent = parent[:strings.LastIndexByte(parent, '/')]
-			if conditions[parent] != nil {
-				conditions[parent] = append(conditions[parent], "!"+matcher)
+			parent = parent[:min(strings.LastIndexByte(parent, '/'), len(r.spelled()))]
+			if key := toRegexp.Replace(parent); conditions[key] != nil {
+				conditions[key] = append(conditions[key], "!"+matcher(r))
 				break
 			}
 		}
@@ -183,16 +193,25 @@ func traefikPaths(routes []Route) map[string][]string {
 	return conditions
 }
 
-// addMiddlewares adds those of a settings file, and returns their names.
-func (t *Traefik) addMiddlewares(settings string) (names []string) {
-	middlewares, ok := parseMiddlewares(settings)
-	if !ok { // the check refuses this key, and the alarm shows it
-		middlewares = []string{`{"want one YAML mapping with a key for each middleware, such as basicAuth":true}`}
-	}
-	for _, text := range middlewares {
-		name := fmt.Sprintf("setting-%.10x", sha256.Sum256([]byte(text)))
-		t.Middlewares[name] = text
-		names = append(names, name)
+// overlap reports whether one path begins with the other, in any letter case.
+func overlap(a, b string) bool {
+	n := min(len(a), len(b))
+	return strings.EqualFold(a[:n], b[:n])
+}
+
+// addMiddlewares adds those of some settings files, and returns their names. Each appears once, because a
+// login that removes its header would refuse the request the second time.
+func (t *Traefik) addMiddlewares(texts []string) (names []string) {
+	for _, text := range texts {
+		middlewares, ok := parseMiddlewares(text)
+		if !ok { // the check refuses this key, and the alarm shows it
+			middlewares = []string{`{"want one YAML mapping with a key for each middleware, such as basicAuth":true}`}
+		}
+		for _, middleware := range middlewares {
+			name := fmt.Sprintf("setting-%.10x", sha256.Sum256([]byte(middleware)))
+			t.Middlewares[name] = middleware
+			include(&names, name)
+		}
 	}
 	return names
 }

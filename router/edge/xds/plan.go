@@ -8,23 +8,25 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
 // plan is one state of the routes, on its way to one client. The zero plan has no routes.
 type plan struct {
 	table    *route.Table
 	files    *userFiles
-	sites    []route.Site
+	sites    []settings.Site
+	held     map[route.Pattern]bool // see settings.Gate
 	private  []backend.Pool
 	clusters map[string][]string // names by app
 
-	settings map[string]*trial // by the text of the file
+	settings map[string]*trial // by their text
 	untried  []*trial
 }
 
-// trial is the text of a settings file, and whether the client can use it.
+// trial is a text of settings, and whether the client can use it.
 type trial struct {
-	path     string              // of the first file with that text
+	sum      settings.Sum        // the first with that text
 	settings envoyroute.Settings // nil if the text cannot be parsed
 	passed   bool
 	err      error
@@ -33,7 +35,7 @@ type trial struct {
 // newPlan returns a plan in which the settings are untried, unless they have passed before.
 func newPlan(table *route.Table, files *userFiles, private map[string]backend.Pool, before map[string]*trial) *plan {
 	p := &plan{
-		table: table, files: files, sites: files.settings.Split(table.Sites()),
+		table: table, files: files, sites: files.settings.Sites(table), held: files.gate.Admit(files.settings, table),
 		clusters: map[string][]string{}, settings: map[string]*trial{},
 	}
 	for _, app := range slices.Sorted(maps.Keys(private)) {
@@ -41,12 +43,12 @@ func newPlan(table *route.Table, files *userFiles, private map[string]backend.Po
 		p.addCluster(private[app])
 	}
 	for _, site := range p.sites {
-		for _, r := range site.Routes {
+		for _, r := range site.Parts {
 			if !r.Vacant() {
-				p.addCluster(backend.PoolOf(r))
+				p.addCluster(backend.PoolOf(r.Route))
 			}
-			if f := files.settings.For(site.Host, r.Path); f != nil && f.Err == nil && p.settings[f.Text] == nil {
-				p.addSettings(f.Path, f.Text, before[f.Text])
+			if text := r.Settings.Text; text != "" && p.settings[text] == nil {
+				p.addSettings(r.Settings, before[text])
 			}
 		}
 	}
@@ -69,14 +71,14 @@ func (p *plan) addClustersWithoutHosts() {
 	}
 }
 
-func (p *plan) addSettings(path, text string, before *trial) {
+func (p *plan) addSettings(sum settings.Sum, before *trial) {
 	if before != nil && before.passed {
-		p.settings[text] = before
+		p.settings[sum.Text] = before
 		return
 	}
-	t := &trial{path: path}
-	p.settings[text] = t
-	t.settings, t.err = envoyroute.ParseSettings(text)
+	t := &trial{sum: sum}
+	p.settings[sum.Text] = t
+	t.settings, t.err = envoyroute.ParseSettings(sum.Texts()...)
 	if t.err == nil {
 		p.untried = append(p.untried, t)
 	}
@@ -85,30 +87,23 @@ func (p *plan) addSettings(path, text string, before *trial) {
 // withholdSettings closes the routes that have settings.
 func (p *plan) withholdSettings() {
 	p.untried = nil
-	for text, t := range p.settings {
-		if text != "" {
-			*t = trial{path: t.path, err: errNeedsSocket}
-		}
+	for _, t := range p.settings {
+		*t = trial{sum: t.sum, err: errNeedsSocket}
 	}
 }
 
 // publicSites returns the sites, in which the routes with unusable settings are closed.
 func (p *plan) publicSites(https string) (sites []envoyroute.Site) {
 	for _, s := range p.sites {
-		site := envoyroute.Site{Host: s.Host}
+		site := envoyroute.Site{Host: s.Host, MixedSettings: s.Mixed()}
 		if p.files.certificates.For(s.Host) != nil {
 			site.HTTPS = https
 		}
-		for _, r := range s.Routes {
-			out := envoyroute.Route{Path: r.Path, Pool: backend.PoolOf(r), Closed: r.Vacant()}
-			f := p.files.settings.For(s.Host, r.Path)
-			site.MixedSettings = site.MixedSettings || f != p.files.settings.For(s.Host, s.Routes[0].Path)
-			switch {
-			case f == nil:
-			case f.Err != nil || p.settings[f.Text].err != nil:
-				out.Closed = true
-			default:
-				out.Settings = p.settings[f.Text].settings
+		for _, r := range s.Parts {
+			out := envoyroute.Route{Path: r.Path, Rest: r.Rest, Pool: backend.PoolOf(r.Route), Closed: r.Vacant() || p.held[r.Of] || r.Settings.Err != nil}
+			if t := p.settings[r.Settings.Text]; t != nil {
+				out.Settings = t.settings
+				out.Closed = out.Closed || t.err != nil
 			}
 			site.Routes = append(site.Routes, out)
 		}
@@ -121,7 +116,7 @@ func (p *plan) publicSites(https string) (sites []envoyroute.Site) {
 func (p *plan) alarms() (out alarm.Findings) {
 	for _, t := range p.settings {
 		if t.err != nil {
-			out.Raise(alarm.XDSSettings, alarm.Args{"file": t.path, "detail": shorten(t.err.Error())})
+			out.Raise(alarm.XDSSettings, alarm.Args{"file": t.sum.Name(), "detail": shorten(t.err.Error()), "remedy": t.sum.Remedy()})
 		}
 	}
 	return out

@@ -142,7 +142,8 @@ func (r *rollout) isReady() bool {
 // awaitsSocket reports whether the client may be the edge's own Envoy, which has yet to move to the socket. It is
 // better off with the routes that it has than with new ones, in which those with settings would be closed.
 func (r *rollout) awaitsSocket() bool {
-	return !r.server.socketUsed.Load() && len(r.server.directories.last.Load().settings.Patterns()) > 0
+	files, _ := r.server.directories.last.Load().settings.Names()
+	return !r.server.socketUsed.Load() && len(files) > 0
 }
 
 // replace sets r.accepted or r.next, and marks the apps whose clusters change by that.

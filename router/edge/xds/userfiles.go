@@ -16,6 +16,8 @@ import (
 type userFiles struct {
 	certificates *certdir.Set
 	settings     *settings.Set
+	gate         *settings.Gate
+	news         int           // the version of what other edges have
 	replaced     chan struct{} // closed once there is a newer one
 }
 
@@ -23,24 +25,25 @@ type userFiles struct {
 type directories struct {
 	certificates *certdir.Dir
 	settings     *settings.Dir
+	gate         *settings.Gate
 	last         atomic.Pointer[userFiles]
 }
 
-func readDirectories(p backend.Proxy, copies []string) *directories {
-	d := &directories{certificates: certdir.New(p.Certificates), settings: settings.New(p.Settings)}
+func readDirectories(p backend.Proxy, copies []string, gate *settings.Gate) *directories {
+	d := &directories{certificates: certdir.New(p.Certificates), settings: settings.New(p.Settings, p.Kind), gate: gate}
 	d.certificates.Restore(copies, time.Now())
 	d.last.Store(d.read())
 	return d
 }
 
 func (d *directories) read() *userFiles {
-	return &userFiles{d.certificates.Read(time.Now()), d.settings.Read(), make(chan struct{})}
+	return &userFiles{d.certificates.Read(time.Now()), d.settings.Read(), d.gate, d.gate.Version(), make(chan struct{})}
 }
 
 func (d *directories) run(ctx context.Context) error {
 	for backoff.Wait(ctx, beat.Until(time.Second)) == nil {
 		last := d.last.Load()
-		if next := d.read(); next.certificates != last.certificates || next.settings != last.settings {
+		if next := d.read(); next.certificates != last.certificates || next.settings != last.settings || next.news != last.news {
 			d.last.Store(next)
 			close(last.replaced)
 		}

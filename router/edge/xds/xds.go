@@ -25,6 +25,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
@@ -46,6 +47,8 @@ type Config struct {
 	PoolSocket        string   // path of a unix socket that the process's user and group may use; empty for none
 	ListenersFile     string   // has Envoy's listeners; its group may use the socket beside it; empty for none
 	CertificateCopies []string // the directories in which templates keep the certificates in use
+
+	Gate *settings.Gate // closes the new routes that lack settings; nil for none
 
 	Checkers *progress.Checkers          // counts the clients; may be nil
 	Also     func(grpc.ServiceRegistrar) // registers another service on the listeners; may be nil
@@ -85,7 +88,7 @@ func Open(cfg Config) (*Server, error) {
 	}
 	s.metrics = newMetrics(cfg.Metrics)
 	if cfg.Proxy.Kind == "envoy" {
-		s.directories = readDirectories(cfg.Proxy, cfg.CertificateCopies)
+		s.directories = readDirectories(cfg.Proxy, cfg.CertificateCopies, cfg.Gate)
 	}
 	return s, nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
-	"github.com/firebreak-dev/firebreak/internal/fleet/route/settingsgap"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routewire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -38,7 +38,7 @@ const (
 
 // edgeKinds are the kinds of alarms that a client may report. With other kinds it could
 // raise the alerts of regions.
-var edgeKinds = []alarm.Kind{alarm.Template, alarm.XDS, alarm.Route, alarm.Certificate, alarm.BadCertificate, alarm.Chain, alarm.Unserved, alarm.HTTPS, alarm.Edit}
+var edgeKinds = []alarm.Kind{alarm.Template, alarm.XDS, alarm.Route, alarm.Certificate, alarm.BadCertificate, alarm.Chain, alarm.Unserved, alarm.HTTPS, alarm.Settings, alarm.Edit}
 
 // edgeReports has what each connected client last said of itself. Safe for concurrent use.
 type edgeReports struct {
@@ -214,7 +214,7 @@ func boundedFacts(f *clusterv1.Facts) *clusterv1.Facts {
 		Alarms: boundedAlarms(alarm.FindingsFromProto(f.GetAlarms()[:min(len(f.GetAlarms()), maxEdgeAlarms)])).Proto(),
 	}
 	out.Warnings = boundedAlarms(alarm.WarningsFromProto(f.GetWarnings())).Proto()
-	out.RouteSettings = settingsgap.Within(f.GetRouteSettings(), settingsgap.MaxBytes)
+	out.RouteSettings = routewire.SettingsWithin(f.GetRouteSettings(), routewire.MaxSettingsBytes)
 	if d := f.GetDisk(); d != nil {
 		out.Disk = &clusterv1.Disk{
 			Path: printable.Clip(d.GetPath(), maxNameBytes), FreeBytes: d.FreeBytes, NeededBytes: d.GetNeededBytes(),

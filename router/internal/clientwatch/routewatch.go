@@ -80,7 +80,7 @@ func (e *edgeReports) keeperOf(name string) *clientWatch {
 
 // GetRoutes asks an edge that follows this router for its routes.
 func (s *Server) GetRoutes(ctx context.Context, req *routerv1.GetRoutesRequest) (*routerv1.GetRoutesResponse, error) {
-	query := &routerv1.RouteQuery{Host: req.GetQuery().GetHost(), App: req.GetQuery().GetApp()} // without unknown fields
+	query := &routerv1.RouteQuery{Host: req.GetQuery().GetHost(), App: req.GetQuery().GetApp(), Path: req.GetQuery().GetPath()} // without unknown fields
 	if err := routetable.CheckQuery(query); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/route/settingsgap"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routewire"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
@@ -17,7 +17,7 @@ const (
 	// maxProbeBytes limits the results of probes in one status. They have their own limit, because in an
 	// outage they would displace the alarms of other edges. Each edge that has any gets an equal share.
 	maxProbeBytes = 256 << 10
-	// maxSettingsBytes likewise limits the lists of routes and settings files.
+	// maxSettingsBytes likewise limits the lists of settings files.
 	maxSettingsBytes = 256 << 10
 )
 
@@ -52,7 +52,7 @@ func shortened(all []*routerv1.EdgeReport) (out []*routerv1.EdgeReport) {
 			r.ProbeFindings, _ = firstWithin(whole.GetProbeFindings(), room)
 		}
 		if settings := whole.GetFacts().GetRouteSettings(); settings != nil && r.GetFacts() != nil {
-			r.Facts.RouteSettings = settingsgap.Within(settings, maxSettingsBytes/public)
+			r.Facts.RouteSettings = routewire.SettingsWithin(settings, maxSettingsBytes/public)
 		}
 		out = append(out, r)
 	}

@@ -42,7 +42,7 @@ func TestSettingsDisplaceNothingOfAnotherEdge(t *testing.T) {
 	large := &routerv1.EdgeReport{Facts: &clusterv1.Facts{RouteSettings: &clusterv1.RouteSettings{Files: files}}}
 	small := &routerv1.EdgeReport{Alarms: []string{"its alarm"}, Facts: &clusterv1.Facts{RouteSettings: &clusterv1.RouteSettings{Files: files[:1]}}}
 	got := shortened(append(slices.Repeat([]*routerv1.EdgeReport{large}, 50), small))
-	if !got[0].GetFacts().GetRouteSettings().GetFilesUnknown() || !proto.Equal(got[50], small) || len(large.Facts.RouteSettings.Files) != len(files) {
+	if len(got[0].GetFacts().GetRouteSettings().GetFiles()) == len(files) || !proto.Equal(got[50], small) || len(large.Facts.RouteSettings.Files) != len(files) {
 		t.Error("the large reports are whole, the small one is cut, or the argument has changed")
 	}
 }

@@ -38,6 +38,7 @@ const (
 	maxAskedEdges   = 50                      // for one answer about routes
 	rosterWait      = 1500 * time.Millisecond // for a new snapshot, which a silent region delays; then the last one counts
 	maxFailureBytes = 256                     // of the reason why an edge has no table
+	maxTextBytes    = 1 << 10                 // of a query's path, and of an answer's settings
 )
 
 // AskTimeout limits the wait for the routes of edges, and for the claims of regions.
@@ -81,6 +82,9 @@ func NewReader(cfg Config) *Reader { return &Reader{cfg: cfg} }
 func CheckQuery(q *routerv1.RouteQuery) error {
 	if len(q.GetHost()) > route.MaxHost || strings.ContainsFunc(q.GetHost(), func(r rune) bool { return r > '~' }) {
 		return status.Errorf(codes.InvalidArgument, "host %.80q: want a name of at most %d ASCII characters", q.GetHost(), route.MaxHost)
+	}
+	if len(q.GetPath()) > maxTextBytes {
+		return status.Errorf(codes.InvalidArgument, "path %.80q: want at most %d bytes", q.GetPath(), maxTextBytes)
 	}
 	if err := fleet.App(q.GetApp()).Check(); err != nil && q.GetApp() != "" {
 		return status.Error(codes.InvalidArgument, err.Error())
@@ -227,6 +231,8 @@ func edgeWithTable(name string, m *routerv1.RouteTable) routeview.Edge {
 		return routeview.Edge{Name: name, Error: "its answer is invalid: " + printable.Clip(err.Error(), maxFailureBytes)}
 	}
 	out := routeview.Edge{Name: name, Home: m.GetHome(), Domains: m.GetDomains(), Table: table}
+	out.Settings = printable.Clip(m.GetSettings(), maxTextBytes)
+	out.Closed = m.GetClosed()
 	switch {
 	case m.GetTruncated():
 		out.Error = "it has too many routes for one answer: ask for those of one app or URL"

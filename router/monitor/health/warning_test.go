@@ -159,30 +159,3 @@ func TestEdgesWithTheSameWarningShareALine(t *testing.T) {
 	r.warns(0, "Certificate lacks its chain: e1 and e2")
 	r.finds("")
 }
-
-func TestAnEdgeWithoutAnotherEdgesSettingsIsAWarningUntilOneLeaves(t *testing.T) {
-	r := newRouter(t, "r1")
-	edge := func(name string, s *clusterv1.RouteSettings) *routerv1.EdgeReport {
-		return &routerv1.EdgeReport{Name: name, Permanent: true, Facts: &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli(), RouteSettings: s}}
-	}
-	routes := []string{"shop.test/api", "wiki.test"}
-	open := &clusterv1.RouteSettings{Served: routes}
-	r.edges = []*routerv1.EdgeReport{
-		edge("a1", &clusterv1.RouteSettings{Configured: routes, Files: routes, Served: routes}), edge("b1", open), edge("b2", open), edge("older", nil),
-	}
-	const title = "Route served without its settings: b1 and b2"
-	r.warns(0, title)
-	r.finds("")
-	for _, want := range []string{"shop.test/api has settings at a1", "missing for wiki.test", "named shop.test+api "} {
-		if got := r.round().Warnings[0].What; !strings.Contains(got, want) {
-			t.Errorf("%q lacks %q", got, want)
-		}
-	}
-	r.edges = r.edges[1:]
-	r.warns(time.Minute, title)
-	r.warns(time.Minute, title)
-	if err := r.Forget(alarm.RoleEdge, "a1"); err != nil {
-		t.Fatal(err)
-	}
-	r.warns(0, "")
-}

@@ -34,6 +34,9 @@ type Edge struct {
 	Domains []string `json:"domains,omitempty"`
 	Error   string   `json:"error,omitempty" doc:"why some or all of its routes are missing"`
 
+	Settings string `json:"settings,omitempty" doc:"for a URL: the settings files that apply, or why they close it"`
+	Closed   bool   `json:"closed,omitempty" doc:"for a URL: it gets 503 because of settings"`
+
 	Table *route.Table `json:"-"` // nil if it has not answered
 }
 

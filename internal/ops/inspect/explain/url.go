@@ -36,6 +36,7 @@ func URL(ctx context.Context, c *client.Client, text, edgeName string) (a URLAns
 			return a, err
 		}
 	}
+	a.findSettings()
 	a.findDestinations(ctx, c)
 	var around overview.Fleet
 	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error { return conn.Get(ctx, "fleet", &around) })

@@ -70,5 +70,5 @@ func (a *URLAnswer) findNotes() {
 }
 
 // LimitsNote is the last note of every URL that leads to an app.
-const LimitsNote = "This answer does not cover certificates, settings files, your own sites, or whether the proxy runs. " +
+const LimitsNote = "This answer does not cover certificates, what settings files do, your own sites, or whether the proxy runs. " +
 	"If HTTPS fails, look at the directory proxy.certificates and the proxy's log."

@@ -25,8 +25,8 @@ func checkRestart(ctx context.Context, f *config.Edge) (notes []string, err erro
 		}
 	}
 	if isOwnHost(f) && template.NeedRoutes(specs) {
-		directories := backend.Proxy{Certificates: f.Proxy.Certificates, Settings: f.Proxy.Settings}
-		errs = append(errs, template.CheckRestart(directories, specs))
+		directories := backend.Proxy{Kind: f.Proxy.Kind, Certificates: f.Proxy.Certificates, Settings: f.Proxy.Settings}
+		errs = append(errs, template.CheckRestart(directories, specs, f.Data))
 	}
 	if f.Proxy.Kind == "envoy" {
 		more, err := checkEnvoy(template.ListenersFile(specs), f.Proxy.Settings)

@@ -107,6 +107,29 @@ func TestARestartThatWouldDoHarmIsRefusedAndTheStepWorks(t *testing.T) {
 			func(h edgeHost) { h.write("routes/shop.example.com.caddy", "# caf\xe9\n") },
 			func(h edgeHost) { h.write("routes/shop.example.com.caddy", "# café\n") },
 		},
+		"'# firebreak: replace' to keep its meaning": {
+			func(h edgeHost) {
+				h.write("data/routes.json", "{}")
+				h.write("routes/shop.example.com+hook.caddy", "header A b\n")
+			},
+			func(h edgeHost) { h.write("routes/shop.example.com+hook.caddy", "# firebreak: replace\nheader A b\n") },
+		},
+		"'# firebreak: add' if it should get the wider settings": {
+			func(h edgeHost) {
+				h.write("data/routes.json", "{}")
+				h.write("routes/_.example.com+admin.caddy", "header A b\n")
+			},
+			func(h edgeHost) { h.write("routes/shop.example.com.caddy", "# firebreak: add\nencode gzip\n") },
+		},
+		"blog.example.com.caddy.off closes the route": {
+			func(h edgeHost) {
+				h.write("data/routes.json", "{}")
+				h.write("routes/blog.example.com.caddy.off", "")
+			},
+			func(h edgeHost) {
+				h.must(os.Rename(h.dir+"/routes/blog.example.com.caddy.off", h.dir+"/routes/blog.example.com.caddy.disabled"))
+			},
+		},
 		"restore the directory proxy.certificates": {
 			func(h edgeHost) { h.writeCertificate(".firebreak.caddy.files") },
 			func(h edgeHost) { h.writeCertificate("certificates") },

@@ -2,14 +2,10 @@ package join
 
 import (
 	"context"
-	"errors"
-	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/route/settingsgap"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -17,31 +13,31 @@ import (
 // compareWithOtherEdges says what a public edge needs because the fleet has others. Call it before the
 // proxy opens a port. It knows only the edges whose routers answer.
 func (cfg Config) compareWithOtherEdges(ctx context.Context, edge *config.Edge) {
-	own := backend.Proxy(edge.Proxy).PlannedRouteSettings()
-	if own == nil {
+	if !backend.Proxy(edge.Proxy).IsPublic() {
 		return
 	}
-	replies, errs := askAll(ctx, edge.TLS.Files(), knownTo(edge).routers,
+	replies, _ := askAll(ctx, edge.TLS.Files(), knownTo(edge).routers,
 		func(ctx context.Context, conn *client.Conn) (*routerv1.StatusResponse, error) {
 			return conn.Router().Status(ctx, &routerv1.StatusRequest{})
 		})
-	if errors.Join(errs...) != nil { // Wait names the router
-		cfg.Note("a router does not answer, so this edge's settings are not compared with those of the edges that follow it")
-	}
-	reports := map[string]*clusterv1.RouteSettings{}
+	var public, withSettings []string
 	for _, reply := range replies {
 		for _, r := range reply.GetEdgeReports() {
-			if settings := r.GetFacts().GetRouteSettings(); settings != nil { // only public edges have them
-				reports[r.GetName()] = settings
+			settings := r.GetFacts().GetRouteSettings() // only public edges have them
+			if settings == nil || r.GetName() == edge.Node {
+				continue
+			}
+			public = append(public, r.GetName())
+			if len(settings.GetFiles()) > 0 {
+				withSettings = append(withSettings, r.GetName())
 			}
 		}
 	}
-	reports[edge.Node] = own
-	gaps := settingsgap.Find(reports)
-	if i := slices.IndexFunc(gaps, func(g settingsgap.Gap) bool { return g.Edge == edge.Node }); i >= 0 {
-		cfg.Note("warning: the proxy is about to serve routes without their settings. " + alarm.OfSettingsGap(gaps[i]))
+	if len(withSettings) > 0 {
+		cfg.Note("routes have settings files at " + alarm.Abbreviate(withSettings) + ". A route that is new to this edge answers 503 until " +
+			edge.Proxy.Settings + " has its files too")
 	}
-	if advice := certificateAdvice(edge.Proxy); advice != "" && len(reports) > 1 {
+	if advice := certificateAdvice(edge.Proxy); advice != "" && len(public) > 0 {
 		cfg.Note("this is not the only public edge. If several share a DNS name, " + advice)
 	}
 }

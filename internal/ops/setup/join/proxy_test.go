@@ -86,10 +86,10 @@ func TestAnEdgeGetsItsProxyWithOrWithoutAToken(t *testing.T) {
 	if warnings, err = joinWith(token.Token{}, "nginx"); err != nil || !strings.Contains(h.read("edge.toml"), "apps = ['web']") {
 		t.Fatal(warnings, err)
 	}
-	testASecondEdgeIsWarnedOfMissingSettings(t, h)
+	testASecondEdgeWaitsForSettings(t, h)
 }
 
-func testASecondEdgeIsWarnedOfMissingSettings(t *testing.T, first *testHost) {
+func testASecondEdgeWaitsForSettings(t *testing.T, first *testHost) {
 	const settings = "routes/shop.test+admin.conf"
 	app, err := net.Listen("tcp", first.ip+":0")
 	must(t, err)
@@ -115,14 +115,14 @@ func testASecondEdgeIsWarnedOfMissingSettings(t *testing.T, first *testHost) {
 	if warnings := strings.Join(results[0].Warnings, "\n"); strings.Contains(warnings, "as root") {
 		t.Errorf("this host has only an edge, and join said %q", warnings)
 	}
-	if !strings.Contains(early, "shop.test/admin has settings at h1") || !strings.Contains(early, "by a DNS challenge") {
+	if !strings.Contains(early, "routes have settings files at h1") || !strings.Contains(early, "by a DNS challenge") {
 		t.Errorf("before the proxy had routes, join said %q", early)
 	}
-	awaitStatus(t, "Route served without its settings: e2")
+	awaitStatus(t, "Route waits for its settings: e2")
 
-	must(t, os.WriteFile(h.path(settings), nil, 0o600))
-	harness.AwaitCommands(t, "the empty file ends the warning", func() error {
-		if r := exectest.Run(t, command("status")); r.Code != 0 || strings.Contains(r.Out, "without its settings") {
+	must(t, os.WriteFile(h.path(settings), []byte("# none"), 0o600))
+	harness.AwaitCommands(t, "a file with a comment ends the warning", func() error {
+		if r := exectest.Run(t, command("status")); r.Code != 0 || strings.Contains(r.Out, "its settings") {
 			return errors.New(r.String())
 		}
 		return nil
@@ -139,7 +139,7 @@ func (h *testHost) reportsSettings() error {
 	return c.Ask(h.t.Context(), client.AnyRole, client.Endpoint{Address: address}, func(ctx context.Context, conn *client.Conn) error {
 		s, err := conn.Router().Status(ctx, &routerv1.StatusRequest{})
 		for _, r := range s.GetEdgeReports() {
-			if len(r.GetFacts().GetRouteSettings().GetConfigured()) > 0 {
+			if len(r.GetFacts().GetRouteSettings().GetFiles()) > 0 {
 				return nil
 			}
 		}

@@ -781,16 +781,11 @@ func (x *Facts) GetRouteSettings() *RouteSettings {
 	return nil
 }
 
-// RouteSettings says which routes of an edge have the user's own settings, such as a login. It has no
-// contents of files. Routes and files are written as HOST or HOST/PATH.
+// RouteSettings names an edge's files with the user's own settings for routes, such as a login. It has no
+// contents of files.
 type RouteSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Configured    []string               `protobuf:"bytes,1,rep,name=configured,proto3" json:"configured,omitempty"`                             // routes whose settings are not empty; at most 100
-	Files         []string               `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`                                       // all files, also empty ones; at most 500
-	FilesUnknown  bool                   `protobuf:"varint,3,opt,name=files_unknown,json=filesUnknown,proto3" json:"files_unknown,omitempty"`    // there are too many files or domains to list
-	Served        []string               `protobuf:"bytes,4,rep,name=served,proto3" json:"served,omitempty"`                                     // all routes; at most 200
-	ServedUnknown bool                   `protobuf:"varint,5,opt,name=served_unknown,json=servedUnknown,proto3" json:"served_unknown,omitempty"` // there are too many to list, so every route in the domains counts as served
-	Domains       []string               `protobuf:"bytes,6,rep,name=domains,proto3" json:"domains,omitempty"`                                   // to which the edge is limited; empty for all; at most 100
+	Files         []string               `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"` // as HOST or HOST/PATH; the first 64 KiB
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,44 +820,9 @@ func (*RouteSettings) Descriptor() ([]byte, []int) {
 	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *RouteSettings) GetConfigured() []string {
-	if x != nil {
-		return x.Configured
-	}
-	return nil
-}
-
 func (x *RouteSettings) GetFiles() []string {
 	if x != nil {
 		return x.Files
-	}
-	return nil
-}
-
-func (x *RouteSettings) GetFilesUnknown() bool {
-	if x != nil {
-		return x.FilesUnknown
-	}
-	return false
-}
-
-func (x *RouteSettings) GetServed() []string {
-	if x != nil {
-		return x.Served
-	}
-	return nil
-}
-
-func (x *RouteSettings) GetServedUnknown() bool {
-	if x != nil {
-		return x.ServedUnknown
-	}
-	return false
-}
-
-func (x *RouteSettings) GetDomains() []string {
-	if x != nil {
-		return x.Domains
 	}
 	return nil
 }
@@ -1553,16 +1513,9 @@ const file_firebreak_cluster_v1_cluster_proto_rawDesc = "" +
 	"\aactions\x18\t \x03(\v2\x1c.firebreak.cluster.v1.ActionR\aactions\x127\n" +
 	"\bwarnings\x18\n" +
 	" \x03(\v2\x1b.firebreak.cluster.v1.AlarmR\bwarnings\x12J\n" +
-	"\x0eroute_settings\x18\v \x01(\v2#.firebreak.cluster.v1.RouteSettingsR\rrouteSettings\"\xc3\x01\n" +
-	"\rRouteSettings\x12\x1e\n" +
-	"\n" +
-	"configured\x18\x01 \x03(\tR\n" +
-	"configured\x12\x14\n" +
-	"\x05files\x18\x02 \x03(\tR\x05files\x12#\n" +
-	"\rfiles_unknown\x18\x03 \x01(\bR\ffilesUnknown\x12\x16\n" +
-	"\x06served\x18\x04 \x03(\tR\x06served\x12%\n" +
-	"\x0eserved_unknown\x18\x05 \x01(\bR\rservedUnknown\x12\x18\n" +
-	"\adomains\x18\x06 \x03(\tR\adomains\"\xac\x01\n" +
+	"\x0eroute_settings\x18\v \x01(\v2#.firebreak.cluster.v1.RouteSettingsR\rrouteSettings\"1\n" +
+	"\rRouteSettings\x12\x14\n" +
+	"\x05files\x18\x02 \x03(\tR\x05filesJ\x04\b\x01\x10\x02J\x04\b\x03\x10\a\"\xac\x01\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\"\n" +
 	"\n" +

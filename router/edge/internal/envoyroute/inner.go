@@ -40,6 +40,7 @@ type Site struct {
 // Route is one path of a Site.
 type Route struct {
 	Path     string
+	Rest     string // a further path that follows in any letter case
 	Pool     backend.Pool
 	Closed   bool     // it answers 503
 	Settings Settings // nil for none
@@ -95,11 +96,16 @@ func (s Site) routes() (out []*routev3.Route) {
 		out = append(out, reply(http.StatusBadRequest, &routev3.HeaderMatcher{Name: uncleanHeader}))
 	}
 	for _, r := range s.Routes {
-		if r.Closed {
-			out = append(out, reply(http.StatusServiceUnavailable, below(r.Path)))
-		} else {
-			out = append(out, forward(r.Path, ClusterOf(r.Pool), r.Settings))
+		next := reply(http.StatusServiceUnavailable, below(r.Path))
+		if !r.Closed {
+			next = forward(r.Path, ClusterOf(r.Pool), r.Settings)
 		}
+		if r.Rest != "" {
+			anyCase := below(r.Path + r.Rest)
+			anyCase.GetStringMatch().IgnoreCase = true
+			next.Match.Headers = append(next.Match.Headers, anyCase)
+		}
+		out = append(out, next)
 	}
 	if s.Routes[len(s.Routes)-1].Path != "" {
 		out = append(out, reply(http.StatusNotFound))

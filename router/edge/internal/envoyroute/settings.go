@@ -18,8 +18,29 @@ import (
 // Settings are the fields that a user adds to a route.
 type Settings = *routev3.Route
 
-// ParseSettings parses YAML or JSON. Envoy may still refuse the result: see TrialOf.
-func ParseSettings(text string) (Settings, error) {
+// ParseSettings adds up texts in YAML or JSON. Lists are joined, and a later value wins. But no text may replace
+// a filter or a fixed answer, which may be a login. Envoy may still refuse the result: see TrialOf.
+func ParseSettings(texts ...string) (Settings, error) {
+	sum := &routev3.Route{}
+	for _, text := range texts {
+		s, err := parseOne(text)
+		if err != nil {
+			return nil, err
+		}
+		for name, config := range s.GetTypedPerFilterConfig() {
+			if earlier := sum.GetTypedPerFilterConfig()[name]; earlier != nil && !proto.Equal(earlier, config) {
+				return nil, fmt.Errorf("two files configure the filter %s", name)
+			}
+		}
+		if answers := sum.GetAction() != nil && sum.GetRoute() == nil; answers && s.GetAction() != nil {
+			return nil, errors.New("one file replaces the redirect or direct_response of another")
+		}
+		proto.Merge(sum, s)
+	}
+	return sum, nil
+}
+
+func parseOne(text string) (Settings, error) {
 	s := &routev3.Route{}
 	if err := decode(s, text); err != nil {
 		return nil, fmt.Errorf("want the fields of an Envoy route: %w", err)

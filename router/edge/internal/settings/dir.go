@@ -5,13 +5,10 @@
 //	shop.example.com+api.conf
 //	_.example.com.conf
 //
-// A file covers all URLs of its pattern, and the most specific file wins, as for routes. So no label can
-// remove the login of a host from one of its paths. A file that cannot be used closes its URLs.
-//
-// A name without an extension of settings is a pattern as a whole. Its URLs are closed, unless that pattern has a
-// proper file too. So shop.example.com.txt leaves shop.example.com open, and only raises an alarm. To guess the
-// pattern would close the shop for a password file shop.example.com.users, or for a login that was turned off
-// by renaming it to shop.example.com.conf.off.
+// A file covers all URLs of its pattern, in any letter case and whichever routes they belong to. The files that
+// cover a URL add up, so neither a label nor a further file removes a login. Only an exemption replaces the wider
+// files. Whatever is in doubt closes its URLs: a file that cannot be used, a file with a wrong extension, and a
+// sum in which one file could get round another.
 package settings
 
 import (
@@ -19,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -32,17 +30,15 @@ import (
 )
 
 const (
-	maxFileBytes = 1 << 20
+	maxFileBytes  = 1 << 20
+	challengePath = "/.well-known/acme-challenge"
 )
 
 var (
-	yamlExtensions = []string{".yml", ".yaml", ".json"}
-	extensions     = append([]string{".conf", ".cfg", ".caddy"}, yamlExtensions...)
+	replaceMark = regexp.MustCompile(`(?m)^\s*#\s*firebreak:\s*replace\s*$`)
 
-	// otherExtensions are those of files that users keep beside their settings.
-	otherExtensions = []string{".md", ".htpasswd"}
-
-	errNoExtension = errors.New("end the file's name in one of " + strings.Join(extensions, " "))
+	// webroot is certbot's recipe. A nested location passes nothing to the app, unless it says so itself.
+	webroot = regexp.MustCompile(`^location\s+~\s+\^\s*\{[^{}]*\}$`)
 )
 
 // File is one file of settings. It is never modified.
@@ -51,19 +47,20 @@ type File struct {
 	Path    string
 	Text    string // without white space at its end
 	Err     error  // why it cannot be used; its URLs must then get the status 503
+
+	language   *language
+	statements []string
+	exempts    bool       // it replaces the wider files for its own spelling of the path
+	webroot    bool       // it is certbot's recipe
+	elsewhere  *Elsewhere // nil unless it stands for a file that only another edge has
 }
 
-func (f *File) isEmpty() bool { return f.Text == "" && f.Err == nil }
-
-func (f *File) lacksExtension() bool { return errors.Is(f.Err, errNoExtension) }
-
-func (f *File) problem() error {
-	return fmt.Errorf("%s answers 503 until you fix %s: %w", f.Pattern, f.Path, f.Err)
-}
+// isBlank reports whether the file has at most comments.
+func (f *File) isBlank() bool { return len(f.statements) == 0 && f.Err == nil }
 
 // Dir is a directory of settings. Not safe for concurrent use.
 type Dir struct {
-	path string
+	path, proxy string
 
 	// From the last Read.
 	files   []listing.File
@@ -72,8 +69,9 @@ type Dir struct {
 	dropAt  time.Time // when missing or empty files take effect; zero if there are none
 }
 
-// New returns a Dir. An empty path has no settings.
-func New(path string) *Dir { return &Dir{path: path} }
+// New returns a Dir for a kind of proxy. An empty path has no settings. Without a kind, each file's extension
+// tells its language.
+func New(path, proxy string) *Dir { return &Dir{path: path, proxy: proxy} }
 
 // Read returns the settings. The result stays the same pointer until a file changes. While the directory
 // is missing or cannot be listed, the last settings stay. If it was never listed, all routes are closed.
@@ -89,68 +87,80 @@ func (d *Dir) Read() *Set {
 	next := &Set{files: map[route.Pattern]*File{}}
 	switch {
 	case err == nil:
-		next.addAll(files)
-	case d.set == nil || d.set.fallback != nil:
-		next.fallback = &File{Path: d.path, Err: err}
-		next.problems = []error{fmt.Errorf("all routes answer 503 until the directory proxy.settings exists and is readable: %w", err)}
+		next.addAll(files, d.proxy)
+	case d.set == nil || d.set.unlisted != nil:
+		next.unlisted = fmt.Errorf("all routes answer 503 until the directory proxy.settings exists and is readable: %w", err)
 	default:
-		next.files = d.set.files
-		next.problems = []error{fmt.Errorf("restore the directory proxy.settings, or all routes answer 503 after a restart: %w", err)}
+		*next = *d.set
+		next.gone = fmt.Errorf("restore the directory proxy.settings, or all routes answer 503 after a restart: %w", err)
 	}
-	if d.set != nil && next.drops(d.set) {
+	if d.set != nil && d.set.unlisted == nil && next.drops(d.set) {
 		d.dropAt = cmp.Or(d.dropAt, time.Now().Add(patience.SettingsGone))
 		if time.Now().Before(d.dropAt) {
 			return d.set
 		}
 	}
-	*d = Dir{path: d.path, files: files, listErr: fmt.Sprint(err), set: next}
+	*d = Dir{path: d.path, proxy: d.proxy, files: files, listErr: fmt.Sprint(err), set: next}
 	return next
 }
 
-func (s *Set) addAll(files []listing.File) {
-	for _, f := range files {
-		if slices.Contains(extensions, extensionOf(f.Path)) {
-			s.add(f)
-		} else {
-			s.strays = append(s.strays, f.Path)
+// drops reports whether s may open URLs that an earlier set covers: a file is gone, or is newly empty.
+func (s *Set) drops(earlier *Set) bool {
+	for pattern, f := range s.files {
+		old := earlier.files[pattern]
+		wasEmpty := old != nil && old.Text == "" && old.Err == nil
+		if f.Text == "" && f.Err == nil && !wasEmpty {
+			return true
 		}
 	}
-	for _, path := range s.strays {
-		// No name shows whether ".com" or ".save" is an extension. A wrong guess names a host that has no route.
-		pattern, err := patternOf(filepath.Base(path))
-		if err == nil && s.files[pattern] == nil && !hasExtension(pattern.Path) {
-			s.files[pattern] = &File{Pattern: pattern, Path: path, Err: errNoExtension}
+	for pattern, old := range earlier.files {
+		if s.files[pattern] == nil && !old.isBlank() {
+			return true
 		}
+	}
+	return len(s.strays) < len(earlier.strays) && len(s.files) <= len(earlier.files)
+}
+
+func (s *Set) addAll(files []listing.File, proxy string) {
+	var others []string
+	for _, listed := range files {
+		pattern, err := patternOf(strings.TrimSuffix(filepath.Base(listed.Path), filepath.Ext(listed.Path)))
+		usual := byExtension[extensionOf(listed.Path)]
+		if err != nil || usual == nil {
+			others = append(others, listed.Path)
+			continue
+		}
+		f := &File{Pattern: pattern, Path: listed.Path, language: cmp.Or(byProxy[proxy], usual)}
+		err = f.read(listed)
+		if other := s.files[pattern]; other != nil {
+			err = fmt.Errorf("%s is for the same route: remove one of them", other.Path)
+		}
+		if err != nil {
+			f = &File{Pattern: pattern, Path: f.Path, Err: fmt.Errorf("%s answers 503 until you fix %s: %w", pattern, f.Path, err)}
+		}
+		s.files[pattern] = f
+	}
+	for _, path := range others {
+		s.addStray(path)
 	}
 }
 
-func (s *Set) add(listed listing.File) {
-	extension := filepath.Ext(listed.Path)
-	pattern, err := patternOf(strings.TrimSuffix(filepath.Base(listed.Path), extension))
-	if err != nil {
-		s.problems = append(s.problems, fmt.Errorf("settings %s are ignored: name the file after a route, "+
-			"as in shop.example.com+api%s or _.example.com%[2]s", listed.Path, extension))
-		return
+func (f *File) read(listed listing.File) error {
+	if !listed.Regular || listed.Size > maxFileBytes {
+		return errors.New("want a file of at most 1 MiB, or a link to one")
 	}
-	f := &File{Pattern: pattern, Path: listed.Path}
-	if other := s.files[pattern]; other != nil {
-		f.Err = fmt.Errorf("%s is for the same route: remove one of them", other.Path)
-	} else {
-		f.Text, f.Err = readText(listed)
+	text, err := textfile.Read(f.Path)
+	if err == nil && byExtension[extensionOf(f.Path)] == yamlLanguage {
+		err = yaml.Unmarshal([]byte(text), new(any))
 	}
-	if f.Err != nil {
-		s.problems = append(s.problems, f.problem())
-	}
-	s.files[pattern] = f
+	f.Text = strings.TrimRight(strings.ReplaceAll(text, "\r\n", "\n"), " \t\n")
+	f.statements = f.language.split(f.Text)
+	f.webroot = f.Pattern.Path == challengePath && webroot.MatchString(strings.Join(f.statements, "")) && !strings.Contains(f.Text, "_pass")
+	f.exempts = f.Text == "" || f.webroot || replaceMark.MatchString(f.Text)
+	return err
 }
 
 func extensionOf(path string) string { return strings.ToLower(strings.TrimSpace(filepath.Ext(path))) }
-
-// hasExtension reports whether the path in a file's name is that of a backup or a note, as in /api.conf.save.
-func hasExtension(path string) bool {
-	contains := func(extension string) bool { return strings.Contains(strings.ToLower(path), extension) }
-	return slices.ContainsFunc(slices.Concat(extensions, otherExtensions), contains)
-}
 
 // patternOf parses a file's name without its extension.
 func patternOf(name string) (route.Pattern, error) {
@@ -159,18 +169,4 @@ func patternOf(name string) (route.Pattern, error) {
 		text = "*." + domain
 	}
 	return route.ParsePattern(text)
-}
-
-func readText(f listing.File) (string, error) {
-	if !f.Regular || f.Size > maxFileBytes {
-		return "", errors.New("want a file of at most 1 MiB, or a link to one")
-	}
-	text, err := textfile.Read(f.Path)
-	if err == nil && slices.Contains(yamlExtensions, extensionOf(f.Path)) {
-		err = yaml.Unmarshal([]byte(text), new(any))
-	}
-	if err != nil {
-		return "", err
-	}
-	return strings.TrimRight(strings.ReplaceAll(text, "\r\n", "\n"), " \t\n"), nil
 }

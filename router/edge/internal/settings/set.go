@@ -1,9 +1,10 @@
 package settings
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,101 +14,13 @@ import (
 // Set is the content of a directory at one time. It is never modified.
 type Set struct {
 	files    map[route.Pattern]*File
-	fallback *File // closes all routes; nil once the directory has been listed
-	problems []error
-	strays   []string // the paths of the files without an extension of settings
+	strays   []stray
+	unlisted error // closes all routes; nil once the directory has been listed
+	gone     error // the directory cannot be listed any more
 }
 
-// Problems returns what needs a person. Each error names its file.
-func (s *Set) Problems(table *route.Table) []error {
-	if len(s.strays) == 0 {
-		return s.problems
-	}
-	problems := slices.Clone(s.problems)
-	used := s.used(table)
-	for _, path := range s.strays {
-		extension := extensionOf(path)
-		if f := used[path]; f != nil {
-			problems = append(problems, f.problem())
-		} else if extension != "" && !slices.Contains(otherExtensions, extension) {
-			problems = append(problems, fmt.Errorf("settings %s are ignored: %w", path, errNoExtension))
-		}
-	}
-	return problems
-}
-
-// Unusable returns an error for each file of settings that closes its URLs, or for a directory that closes all.
-func (s *Set) Unusable() (errs []error) {
-	if s.fallback != nil {
-		return s.problems
-	}
-	for _, f := range s.files {
-		if f.Err != nil && !f.lacksExtension() { // such a file may be a note
-			errs = append(errs, f.problem())
-		}
-	}
-	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-	return errs
-}
-
-// For returns the settings for a route of a site, or nil. The site must come from Split.
-func (s *Set) For(host, path string) *File {
-	return cmp.Or(s.nearest(host, path), s.nearest(wildcardOf(host), path), s.fallback)
-}
-
-// Unused returns the paths of the files of settings that apply to no route, sorted.
-func (s *Set) Unused(table *route.Table) (paths []string) {
-	used := s.used(table)
-	for _, f := range s.files {
-		if used[f.Path] == nil && !f.lacksExtension() {
-			paths = append(paths, f.Path)
-		}
-	}
-	slices.Sort(paths)
-	return paths
-}
-
-// used returns the files that apply to some route, by path. A nil table has no routes.
-func (s *Set) used(table *route.Table) map[string]*File {
-	if len(s.files) == 0 || table == nil {
-		return nil
-	}
-	used := map[string]*File{}
-	for _, site := range s.Split(table.Sites()) {
-		for _, r := range site.Routes {
-			if f := s.For(site.Host, r.Path); f != nil {
-				used[f.Path] = f
-			}
-		}
-	}
-	return used
-}
-
-// drops reports whether a file of an earlier set is missing from s, has become empty, or has lost its extension.
-// A file that closes its URLs counts like any other, because it may be a login that a user is fixing.
-func (s *Set) drops(earlier *Set) bool {
-	for pattern, old := range earlier.files {
-		if old.isEmpty() {
-			continue
-		}
-		f := s.files[pattern]
-		if f == nil || f.isEmpty() {
-			return true
-		}
-		if f.lacksExtension() && !old.lacksExtension() {
-			return true
-		}
-	}
-	return false
-}
-
-func (s *Set) nearest(host, path string) *File {
-	for {
-		if f := s.files[route.Pattern{Host: host, Path: path}]; f != nil || path == "" {
-			return f
-		}
-		path = path[:max(0, strings.LastIndexByte(path, '/'))]
-	}
+func (s *Set) sorted() []*File {
+	return slices.SortedFunc(maps.Values(s.files), func(a, b *File) int { return strings.Compare(a.Path, b.Path) })
 }
 
 func wildcardOf(host string) string {
@@ -115,41 +28,159 @@ func wildcardOf(host string) string {
 	return "*." + domain
 }
 
-// Split returns sites in which all URLs of a route have the same settings. If a file covers only a part of
-// a route, that part gets a copy of the route. Every URL leads to the same app as before.
-func (s *Set) Split(sites []route.Site) []route.Site {
-	if len(s.files) == 0 {
-		return sites
-	}
+// Sites returns the sites of a table with their settings, sorted by host.
+func (s *Set) Sites(table *route.Table) []Site { return s.sitesWith(table, nil) }
+
+// sitesWith is Sites as if the directory had further files.
+func (s *Set) sitesWith(table *route.Table, further []*File) []Site {
 	routes := map[string][]route.Route{}
-	for _, site := range sites {
+	wildcards := map[string]bool{} // that include a host with a route
+	for _, site := range table.Sites() {
 		routes[site.Host] = site.Routes
+		wildcards[wildcardOf(site.Host)] = true
 	}
-	paths := map[string][]string{}
-	for p := range s.files {
-		paths[p.Host] = append(paths[p.Host], p.Path)
-		if inherited := routes[wildcardOf(p.Host)]; routes[p.Host] == nil && inherited != nil {
-			routes[p.Host] = inherited
+	hasRoute := func(host string) bool {
+		return routes[host] != nil || routes[wildcardOf(host)] != nil || wildcards[host]
+	}
+	all := append(s.sorted(), further...)
+	for _, stray := range s.strays {
+		all = append(all, stray.closers(hasRoute)...)
+	}
+	files := map[string][]*File{}
+	for _, f := range all {
+		host := f.Pattern.Host
+		files[host] = append(files[host], f)
+		if inherited := routes[wildcardOf(host)]; routes[host] == nil && inherited != nil {
+			routes[host] = inherited
 		}
 	}
-	out := make([]route.Site, 0, len(routes))
+	sites := make([]Site, 0, len(routes))
 	for _, host := range slices.Sorted(maps.Keys(routes)) {
-		out = append(out, route.Site{Host: host, Routes: splitAt(routes[host], slices.Concat(paths[host], paths[wildcardOf(host)]))})
+		own := files[host]
+		if wildcard := wildcardOf(host); wildcard != host {
+			own = slices.Concat(files[wildcard], own)
+		}
+		if s.unlisted != nil {
+			own = append(own, &File{Err: s.unlisted})
+		}
+		sites = append(sites, Site{host, partsOf(routes[host], own)})
 	}
-	return out
+	return sites
 }
 
-func splitAt(routes []route.Route, paths []string) []route.Route {
-	out := slices.Clone(routes)
-	slices.Sort(paths)
-	for _, path := range slices.Compact(paths) {
-		i := slices.IndexFunc(routes, func(r route.Route) bool { return strings.HasPrefix(path+"/", r.Path+"/") })
-		if i >= 0 && routes[i].Path != path {
-			part := routes[i]
-			part.Path = path
-			out = append(out, part)
+// Match returns the part that includes a host name in lower case and a clean path.
+func (s *Set) Match(table *route.Table, host, path string) (Part, bool) {
+	sites := s.Sites(table)
+	i := slices.IndexFunc(sites, func(s Site) bool { return s.Host == host })
+	if i < 0 {
+		i = slices.IndexFunc(sites, func(s Site) bool { return s.Host == wildcardOf(host) })
+	}
+	if i < 0 {
+		return Part{}, false
+	}
+	for _, p := range sites[i].Parts {
+		if includes(p.Path, path) && includes(p.Rest, strings.ToLower(path[len(p.Path):])) {
+			return p, true
 		}
 	}
-	slices.SortStableFunc(out, func(a, b route.Route) int { return len(b.Path) - len(a.Path) })
-	return out
+	return Part{}, false
+}
+
+// survey returns the paths of the files that apply to some route, and what needs a person.
+func (s *Set) survey(table *route.Table) (used map[string]bool, problems []error) {
+	used = map[string]bool{}
+	reported := map[string]bool{}
+	report := func(err error) {
+		if err != nil && !errors.Is(err, errSpelling) && !reported[err.Error()] {
+			reported[err.Error()] = true
+			problems = append(problems, err)
+		}
+	}
+	report(s.unlisted)
+	report(s.gone)
+	if len(s.files)+len(s.strays) == 0 {
+		return used, problems
+	}
+	for _, site := range s.Sites(table) {
+		for _, p := range site.Parts {
+			report(p.Settings.Err)
+			for _, f := range p.Settings.Files {
+				report(f.Err)
+				used[f.Path] = true
+			}
+		}
+	}
+	for _, f := range s.sorted() {
+		report(f.Err)
+	}
+	for _, stray := range s.strays {
+		if !used[stray.path] && !stray.quiet {
+			report(fmt.Errorf("settings %s are ignored: %s", stray.path, nameRemedy))
+		}
+	}
+	return used, problems
+}
+
+// Problems returns what needs a person. Each error names its files.
+func (s *Set) Problems(table *route.Table) []error {
+	_, problems := s.survey(table)
+	return problems
+}
+
+// Unused returns the paths of the files of settings that apply to no route, sorted.
+func (s *Set) Unused(table *route.Table) (paths []string) {
+	used, _ := s.survey(table)
+	for _, f := range s.sorted() {
+		if !used[f.Path] {
+			paths = append(paths, f.Path)
+		}
+	}
+	return paths
+}
+
+// Unusable returns an error for each file of settings that closes its URLs, or for a directory that closes all.
+func (s *Set) Unusable() error {
+	errs := []error{s.unlisted}
+	for _, f := range s.sorted() {
+		errs = append(errs, f.Err)
+	}
+	return errors.Join(errs...)
+}
+
+// addMark says that a file is meant to add up. Only Reinterpreted looks for it.
+var addMark = regexp.MustCompile(`(?m)^\s*#\s*firebreak:\s*add\s*$`)
+
+// Reinterpreted returns an error for each file that means something else to an edge that Predates the Gate. There, the
+// narrowest file replaces the others, and a wrong extension closes nothing.
+func (s *Set) Reinterpreted() error {
+	roots := map[string]route.Route{}
+	for p := range s.files {
+		roots[p.Host] = route.Route{Pattern: route.Pattern{Host: p.Host}}
+	}
+	errs := map[string]error{}
+	proper := Set{files: s.files}
+	for _, site := range proper.Sites(route.NewTable("", slices.Collect(maps.Values(roots)), nil)) {
+		for _, p := range site.Parts {
+			files := p.Settings.Files
+			if len(files) < 2 || p.Rest != "" {
+				continue
+			}
+			last := files[len(files)-1]
+			wider := slices.DeleteFunc(slices.Clone(files[:len(files)-1]), func(f *File) bool { return f.isBlank() || f.Text == last.Text })
+			if len(wider) > 0 && last.Err == nil && !addMark.MatchString(last.Text) {
+				errs[last.Path] = fmt.Errorf("%s replaces %s, but after the restart they add up: give it the line '# firebreak: replace' "+
+					"to keep its meaning, or the line '# firebreak: add' if it should get the wider settings", last.Path, namesOf(wider))
+			}
+		}
+	}
+	for _, stray := range s.strays {
+		if len(stray.patterns) > 0 && !stray.quiet {
+			errs[stray.path] = fmt.Errorf("after the restart, %s closes the route that its name begins with: %s", stray.path, nameRemedy)
+		}
+	}
+	var sorted []error
+	for _, path := range slices.Sorted(maps.Keys(errs)) {
+		sorted = append(sorted, errs[path])
+	}
+	return errors.Join(sorted...)
 }

@@ -48,9 +48,9 @@ func TestProxiesServeRoutesAlike(t *testing.T) {
 	t.Run("TheTemplateCommandRendersRoutes", w.testTemplateCommand)
 	for _, kind := range proxies {
 		t.Run(string(kind), func(t *testing.T) {
-			t.Parallel()
 			f := w.startFront(t, kind)
 			f.https.await(t, request{host: "far." + secure}, "far")
+			t.Parallel() // an edge that started later would wait for the settings of the others
 			t.Run("URLsLeadWhereTheTableSays", f.testTable)
 			t.Run("PrivateListenerServesAllApps", f.testPrivate)
 			t.Run("NoHeaderReachesAnUnroutedApp", f.testHeaders)
