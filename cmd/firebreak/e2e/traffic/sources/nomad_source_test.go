@@ -35,9 +35,9 @@ func TestNomadAllocationsAreFollowed(t *testing.T) {
 		meta { team = "shop" }
 		weights { passing = 5 }`)
 	address := s.run(job)
-	got := f.await("web-0.shop running passing")[0]
+	got := f.await("web-0-shop running passing")[0]
 	want := worker.Machine{
-		ID: got.ID, App: "web-0.shop", Addresses: []string{w.ip},
+		ID: got.ID, App: "web-0-shop", Origin: "web-0.shop", Addresses: []string{w.ip},
 		Services: []worker.Service{{Name: "http", Port: job.port}},
 		Metadata: `{"team":"shop"}`, Weight: new(5), Tags: []string{"blue"},
 		Health: worker.Passing, Result: "all checks pass",
@@ -61,10 +61,10 @@ func TestNomadAllocationsAreFollowed(t *testing.T) {
 		agent.Stop()
 		f.awaitError("")
 		agent.Start()
-		f.await("web-0.shop running passing")
+		f.await("web-0-shop running passing")
 	}
 	for _, seen := range f.seen() {
-		if seen != "web-0.shop running passing" && seen != "web-0.shop running pending" {
+		if seen != "web-0-shop running passing" && seen != "web-0-shop running pending" {
 			t.Errorf("a list was %q", seen)
 		}
 	}
@@ -72,9 +72,9 @@ func TestNomadAllocationsAreFollowed(t *testing.T) {
 	t.Log("A restarted task is stopping while it is deregistered.")
 	_, err := get(address, "/fail")
 	w.must(err)
-	f.await("web-0.shop running failing")
+	f.await("web-0-shop running failing")
 	s.server.Do("POST", "/v1/client/allocation/"+allocation+"/restart?namespace=shop", "{}")
-	if got := f.await("web-0.shop running passing")[0]; got.ID != want.ID {
+	if got := f.await("web-0-shop running passing")[0]; got.ID != want.ID {
 		t.Errorf("after the restart, the machine is %+v", got)
 	}
 	if seen := f.seen(); !strings.Contains(fmt.Sprint(seen), "stopping") || slices.Contains(seen, "") {
