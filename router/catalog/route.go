@@ -81,5 +81,6 @@ func (c *Client) openRoutes() {
 	if c.cfg.Routes {
 		load := func(data []byte) error { return c.core.Routes.Load(data, c.cfg.Fleet) }
 		c.files.read(core.RoutesFile, load, slog.LevelError, "cannot use the history of routes: deciding them anew")
+		c.noteDrain()
 	}
 }

@@ -15,6 +15,7 @@ func (r *requester) stepRoutes(msg *routerv1.WatchResponse) bool {
 	case *routerv1.WatchResponse_RouteDecisions:
 		core := r.catalog.core
 		core.Routes.SetDecisions(decision.Merge(core.Routes.Decisions(), decision.Decode(e.RouteDecisions), time.Now()))
+		r.catalog.noteDrain()
 	case *routerv1.WatchResponse_RouteQuery:
 		r.routeQuery = e.RouteQuery
 	default:
@@ -22,6 +23,14 @@ func (r *requester) stepRoutes(msg *routerv1.WatchResponse) bool {
 	}
 	return true
 }
+
+func (c *Client) noteDrain() {
+	c.table.drained.Store(decision.IsDrained(c.core.Routes.Decisions(), c.cfg.Client))
+}
+
+// Drained reports whether an operator has drained the edge that Config.Client names. Its health URL should
+// then fail, while its routes serve on. It needs Config.Routes.
+func (c *Client) Drained() bool { return c.table.drained.Load() }
 
 // answerRoutes answers the router's query, if there is one.
 func (r *requester) answerRoutes() {

@@ -24,7 +24,8 @@ type table struct {
 	stale atomic.Int64 // since when everything is outdated, in Unix nanoseconds; zero if it is current
 	size  atomic.Int64 // number of apps; only the writer changes it
 
-	routes atomic.Pointer[route.Table]
+	routes  atomic.Pointer[route.Table]
+	drained atomic.Bool
 
 	replacing sync.Mutex // held while apps and routes may not fit each other; lookups do not take it
 }

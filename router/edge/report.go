@@ -45,12 +45,20 @@ func (e *Edge) currentReport() catalog.Report {
 		Version: e.cfg.Version, NotReady: e.Ready() != nil, CertificateEnds: e.cfg.Identity.NotAfter(), ServesAllApps: e.servesAllApps(),
 		Permanent: !e.cfg.ShortLived, MapAge: e.mapAge(), Metrics: e.scrapeAddress(), Facts: e.facts.Facts(raised[:min(len(raised), maxAlarms)]),
 	}
-	r.Facts.Warnings = slices.Concat(e.routeWarnings(), e.gate.Warnings(), e.https.Result().Warnings, e.templates.Warnings(time.Now())).Proto()
+	r.Facts.Warnings = slices.Concat(e.drainWarning(), e.routeWarnings(), e.gate.Warnings(), e.https.Result().Warnings, e.templates.Warnings(time.Now())).Proto()
 	r.Facts.RouteSettings = e.routeSettings()
 	for _, a := range alarm.FindingsOf(r.Facts) {
 		r.Alarms = append(r.Alarms, catalog.Alarm{Kind: string(a.Kind), Text: a.Text})
 	}
 	return r
+}
+
+// drainWarning confirms a drain, once the proxy has loaded it.
+func (e *Edge) drainWarning() (out alarm.Findings) {
+	if e.templates.Drained() {
+		out.Raise(alarm.EdgeDrained, alarm.Args{"edge": e.cfg.Identity.ID().Name})
+	}
+	return out
 }
 
 // hasNews reports whether two reports differ in more than numbers that change all the time: the

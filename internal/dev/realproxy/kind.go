@@ -147,7 +147,11 @@ func (s *setup) haproxyDNS() {
 
 func (s *setup) nginx() {
 	s.pidFile = filepath.Join(s.dir, "pid")
-	main := s.write("nginx.conf", `daemon off;
+	user := ""
+	if s.cfg.Program != "" { // other builds want the group nobody, which Debian lacks
+		user = "user nobody nogroup;\n"
+	}
+	main := s.write("nginx.conf", user+`daemon off;
 pid pid;
 worker_rlimit_nofile 8192;
 events { worker_connections 8192; }

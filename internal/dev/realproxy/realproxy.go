@@ -51,7 +51,8 @@ type Config struct {
 	// Routes is the edge's table [proxy]. With a Kind, that proxy serves routes, and Proxies is ignored.
 	// Start picks the public addresses and the directories that are empty.
 	Routes      config.Proxy
-	PrivateOnly bool // Routes gets no public addresses
+	PrivateOnly bool   // Routes gets no public addresses
+	Program     string // path of another release of that proxy; empty for Kind.Program
 }
 
 // Host is a host at the edge of a fleet: an edge, and the proxies that route by it. Not safe
@@ -66,6 +67,7 @@ type Host struct {
 	prefix    []string // of each proxy's command
 	dial      dialer   // from the proxies' network
 	templates []config.Template
+	edgeEnv   []string
 	change    func(*config.Edge) // what the proxy needs in the edge's configuration; may be nil
 	edge      *process           // nil while it is down
 	proxies   []*process
@@ -140,6 +142,8 @@ func (h *Host) startProxy(ctx context.Context, kind Kind) ([]config.Template, er
 	if err != nil {
 		return nil, err
 	}
+	program = cmp.Or(h.cfg.Program, program)
+	h.edgeEnv = []string{"PATH=" + filepath.Dir(program) + ":" + os.Getenv("PATH")} // the edge asks Caddy for its modules
 	s := &setup{Host: h, program: program, dir: filepath.Join(h.Dir, string(kind)), listen: h.Addr(kind)}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return nil, err
@@ -218,7 +222,7 @@ var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, T
 
 // StartEdge starts the edge, and returns once it is ready.
 func (h *Host) StartEdge(ctx context.Context) (err error) {
-	if h.edge, err = start(h.Dir, nil, h.cfg.Binary, "run", "--role", "edge", "-c", h.configFile()); err != nil {
+	if h.edge, err = start(h.Dir, h.edgeEnv, h.cfg.Binary, "run", "--role", "edge", "-c", h.configFile()); err != nil {
 		return fmt.Errorf("start the edge: %w", err)
 	}
 	h.edge.name = "the edge"

@@ -47,7 +47,7 @@ func (h *Host) prepareRoutes() error {
 	if h.cfg.PrivateOnly {
 		return err
 	}
-	return errors.Join(err, pick(&r.HTTP), pick(&r.HTTPS))
+	return errors.Join(err, pick(&r.HTTP), pick(&r.HTTPS), pick(&r.Health))
 }
 
 // ProxyPID returns the main process of the first proxy.

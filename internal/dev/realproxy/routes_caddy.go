@@ -11,7 +11,8 @@ import (
 
 var caddySettings = Settings{Ext: "caddy", Header: "header X-Setting yes\n", Broken: "no_such_directive yes\n"}
 
-// caddyfile leaves room for a test's own sites, in files NAME.site. Those ask no public CA.
+// caddyfile leaves room for a test's own sites, in files NAME.site, and for options of all servers, in files
+// NAME.options. The sites ask no public CA.
 const caddyfile = `{
 	admin %[1]s {
 		origins %[1]s
@@ -22,6 +23,7 @@ const caddyfile = `{
 	skip_install_trust
 	servers {
 		protocols h1 h2 h2c
+		import *.options
 	}
 }
 import *.site

@@ -22,7 +22,7 @@ func (s *setup) traefikRoutes() {
 	s.err = errors.Join(s.err, os.MkdirAll(dynamic, 0o700))
 	static := proxyconfig.TraefikStatic(proxyconfig.Traefik{
 		HTTP: r.HTTP, HTTPS: r.HTTPS, Private: r.Private, ACME: r.ACME, Directory: dynamic, Storage: filepath.Join(s.dir, "acme.json"),
-		Balancers: backend.Proxy(r).Balancers(), Lifetime: backend.Proxy(r).Lifetime(),
+		Balancers: backend.Proxy(r).Balancers(), Lifetime: backend.Proxy(r).Lifetime(), Health: r.Health,
 	})
 	s.args = []string{"--configFile=" + s.write("traefik.yml", static)}
 	s.env = []string{proxyconfig.TraefikEnvironment}

@@ -15,6 +15,7 @@ const (
 
 	HTTPS    Kind = "https"    // a route lacks a certificate, or will soon
 	Settings Kind = "settings" // a route has settings at some edges only
+	Drained  Kind = "drained"  // an edge's health URL fails on purpose
 	Edit     Kind = "edit"     // an edge has undone an edit of its generated file
 )
 
@@ -38,6 +39,7 @@ const (
 	HTTPSExpires    Cause = "https-expires"
 	SettingsMissing Cause = "settings-missing"
 	SettingsAwaited Cause = "settings-awaited"
+	EdgeDrained     Cause = "edge-drained"
 	EditUndone      Cause = "edit-undone"
 )
 
@@ -181,6 +183,12 @@ var reportedWarningRows = []Row{
 		Text:    []string{"The certificate in {file} lacks the intermediate certificate of its issuer, so many clients refuse it."},
 		Steps:   []Step{{Text: "Append the intermediate certificates to {file}."}},
 		Subject: []string{"file"},
+	},
+	{
+		Cause: EdgeDrained, Kind: Drained, Severity: Warning, Alert: "FirebreakWarning", Title: "Edge drained",
+		Text:    []string{"The health URL of edge {edge} answers 503, so DNS failover and balancers avoid it. Its routes still serve."},
+		Steps:   []Step{{Text: "To end the drain", Command: firebreak("undrain", "edge/{edge}")}},
+		Subject: []string{"edge"},
 	},
 	{
 		Cause: EditUndone, Kind: Edit, Severity: Warning, Alert: "FirebreakWarning", Title: "Edit of a generated file undone",

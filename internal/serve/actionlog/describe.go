@@ -9,6 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/decision"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -103,6 +104,11 @@ func ofRegion(c call, self Config) *clusterv1.Action {
 func ofGlobal(c call) *clusterv1.Action {
 	switch r := c.request.(type) {
 	case *globalv1.DecideRouteRequest:
+		if edge, isDrain := decision.EdgeOf(r.GetRoute()); isDrain && r.GetApp() == "" {
+			return newAction("undrain", "", "undrained edge %s", edge)
+		} else if isDrain {
+			return newAction("drain", "", "drained edge %s", edge)
+		}
 		edges := "the edges of " + cmp.Or(r.GetHome(), "all regions")
 		if r.GetApp() == "" {
 			return newAction("route", r.GetHome(), "removed route %s at %s", r.GetRoute(), edges)

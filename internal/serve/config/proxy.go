@@ -19,6 +19,7 @@ type Proxy struct {
 	Kind             string    `toml:"kind" doc:"caddy, traefik, nginx, haproxy or envoy; with it, the edge keeps routes"`
 	HTTP             string    `toml:"http" doc:"public [IP]:port without TLS; empty disables it"`
 	HTTPS            string    `toml:"https" doc:"public [IP]:port with TLS; empty disables it"`
+	Health           string    `toml:"health,omitempty" doc:"[IP]:port of the health URL for DNS failover and balancers; empty disables it; for Traefik, run 'firebreak join' after a change"`
 	Private          string    `toml:"private" doc:"IP:port for calls between apps; empty disables it"`
 	Domains          []string  `toml:"domains" doc:"serve only routes in these domains; empty means all"`
 	MaxForeignRoutes int       `toml:"max_foreign_routes,omitempty" doc:"routes that the edge takes from each region other than its home; 0 means 2000"`
@@ -61,6 +62,7 @@ func (p Proxy) check(f *findings) {
 	if p.HTTP != "" && p.HTTP == p.HTTPS {
 		f.add("proxy.https", errors.New("is the same as proxy.http: give each listener its own port"))
 	}
+	f.add("proxy.health", p.checkHealth())
 	f.add("proxy.private", p.checkPrivate())
 	f.add("proxy.acme", p.checkACME())
 	f.add("proxy.acme_lifetime", p.checkLifetime())
@@ -91,6 +93,16 @@ func checkPublicListener(address string) error {
 		return fmt.Errorf("%q: want a port with an optional IP address, such as :80 or 192.0.2.1:80", address)
 	}
 	return nil
+}
+
+func (p Proxy) checkHealth() error {
+	port := p.Health[strings.LastIndexByte(p.Health, ':')+1:]
+	for _, other := range []string{p.HTTP, p.HTTPS, p.Private} {
+		if strings.HasSuffix(other, ":"+port) {
+			return fmt.Errorf("%q has the port of another listener: give it its own, such as :7780", p.Health)
+		}
+	}
+	return checkPublicListener(p.Health)
 }
 
 func (p Proxy) checkPrivate() error {

@@ -14,8 +14,9 @@ const defaultIdle = 15 * time.Minute
 // configuration.
 type Proxy struct {
 	Kind             string // caddy, traefik, nginx, haproxy or envoy
-	HTTP             string // [IP]:port; empty for none, as for the next two
+	HTTP             string // [IP]:port; empty for none, as for the next three
 	HTTPS            string
+	Health           string
 	Private          string
 	Domains          []string  // as in catalog.Config
 	MaxForeignRoutes int       // see ForeignLimit

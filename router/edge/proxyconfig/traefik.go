@@ -9,9 +9,9 @@ import (
 
 // Traefik has what the static configuration of Traefik depends on.
 type Traefik struct {
-	HTTP, HTTPS, Private, ACME string // as in the table [proxy]
-	Directory                  string // has the output of the example traefik-routes
-	Storage                    string // the file in which Traefik keeps its certificates from ACME
+	HTTP, HTTPS, Health, Private, ACME string // as in the table [proxy]
+	Directory                          string // has the output of the example traefik-routes
+	Storage                            string // the file in which Traefik keeps its certificates from ACME
 
 	Lifetime  time.Duration  // from proxy.acme_lifetime
 	Balancers []netip.Prefix // from proxy.trusted_balancers
@@ -47,6 +47,9 @@ providers:
   providersThrottleDuration: 200ms
   file:
     directory: {{printf "%q" .Directory}}
+{{- if .Health}}
+ping: {manualRouting: true}
+{{- end}}
 entryPoints:
 {{- with .HTTP}}
   web:
@@ -60,6 +63,10 @@ entryPoints:
     address: "{{.}}"
     {{- template "entry" $}}
     asDefault: true
+{{- end}}
+{{- with .Health}}
+  firebreak-health:
+    address: "{{.}}"
 {{- end}}
 {{- with .Private}}
   firebreak-private:

@@ -38,8 +38,8 @@ type pass struct {
 	endpointsByCall map[endpointsCall][]Endpoint // emptied when the rendering ends
 
 	routing  routing
-	mentions []mentions
-	expires  time.Time // the first end of a period of the function every; zero for none
+	outdated []func() bool // each reports whether an input outside the catalog's apps has changed
+	expires  time.Time     // the first end of a period of the function every; zero for none
 
 	template  *template.Template
 	attached  map[string]bool   // the names of its attachments
@@ -62,6 +62,7 @@ type snapshot struct {
 	user        userFiles
 	parts       map[part]bool       // those that the last rendering has wanted
 	rejected    map[part]*rejection // those that it must do without
+	drained     bool                // the files make the health URL fail
 	definesApps string              // the output file that gets the mentioned apps
 }
 
@@ -131,6 +132,8 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"privateSites": p.privateSites,
 		"certificates": p.certificates,
 		"proxy":        p.proxy,
+		"drained":      p.drained,
+		"caddyHas":     func(module string) (bool, error) { return p.caddyHas(ctx, module) },
 		"attachment":   p.attachment,
 		"alike":        alike,
 		"indent":       indent,

@@ -36,6 +36,7 @@ type inputs struct {
 	imported map[string]bool                    // the Kubernetes Services whose apps have had a usable answer
 	orders   atomic.Pointer[acmeorder.Schedule] // nil unless Run serves a proxy with ACME; other goroutines read it
 	scanner  mention.Scanner
+	caddy    caddyModules
 }
 
 type watchedApp struct {
@@ -160,6 +161,11 @@ func (in *inputs) concerns(app string) bool {
 		}
 	}
 	return in.last.listed != nil && in.cfg.Apps.Has(app, view)
+}
+
+// outdated reports whether an input that sends no news has changed since the last rendering.
+func (in *inputs) outdated() bool {
+	return slices.ContainsFunc(in.last.outdated, func(changed func() bool) bool { return changed() })
 }
 
 // oldRows returns why a query has had no current rows since before a time, or nil.

@@ -34,6 +34,7 @@ type job struct {
 
 	accepted  atomic.Pointer[snapshot]          // of the last update that has succeeded; nil before the first
 	tested    atomic.Pointer[snapshot]          // what the check or the reload of the last update has passed; nil for nothing
+	drained   atomic.Bool                       // as in the snapshot that the proxy has loaded
 	unmatched atomic.Pointer[unmatchedSettings] // nil until the routes are known
 	user      atomic.Pointer[userFiles]         // nil until routes are used
 
@@ -116,7 +117,7 @@ func (j *job) run(ctx context.Context) {
 			j.findUnmatchedSettings()
 			j.publishUserFiles()
 			for _, t := range j.targets {
-				if t.edited() || t.inputs.mentionsChanged() || t.inputs.takeExpiry(time.Now()) {
+				if t.edited() || t.inputs.outdated() || t.inputs.takeExpiry(time.Now()) {
 					note()
 				}
 				t.updateAlarm(time.Now())

@@ -19,9 +19,6 @@ func (r root) IsListed(app any) (bool, error) {
 	return listed, err
 }
 
-// mentions is one call of MentionedApps.
-type mentions struct{ patterns, apps []string }
-
 // MentionedApps returns the apps for which the user's own files need an upstream or backend app_NAME. Of the
 // files of one proxy, only the first that asks gets them, because the proxy refuses a second definition.
 func (r root) MentionedApps(patterns ...string) []Text {
@@ -34,13 +31,6 @@ func (r root) MentionedApps(patterns ...string) []Text {
 	from, _ := filepath.Abs(p.template.Name()) // a user's copy of a template can name apps too
 	patterns = append(patterns, from)
 	apps := in.scanner.Apps(in.to, patterns)
-	p.mentions = append(p.mentions, mentions{patterns, apps})
+	p.outdated = append(p.outdated, func() bool { return !slices.Equal(apps, in.scanner.Apps(in.to, patterns)) })
 	return texts(apps)
-}
-
-// mentionsChanged reports whether MentionedApps would return other apps than in the last rendering.
-func (in *inputs) mentionsChanged() bool {
-	return slices.ContainsFunc(in.last.mentions, func(m mentions) bool {
-		return !slices.Equal(m.apps, in.scanner.Apps(in.to, m.patterns))
-	})
 }

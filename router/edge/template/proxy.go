@@ -17,6 +17,7 @@ const privateDomain = "firebreak.internal"
 type Proxy struct {
 	Kind, ACME           string
 	HTTP, HTTPS, Private *Listener // nil for none
+	Health               *Listener // of the health URL; nil for none
 	ReuseConnections     bool
 	IdleSeconds          int            // how long a request or stream may pass no data
 	Balancers            []netip.Prefix // may state the address, host and scheme of a client
@@ -59,7 +60,7 @@ func (p *pass) proxy() Proxy {
 	out := Proxy{
 		Kind: cfg.Proxy.Kind, ACME: cfg.Proxy.ACME, ReuseConnections: cfg.Proxy.ReuseConnections, DNS: cfg.DNS, Domain: cfg.domain(),
 		HTTP: listenerOf(cfg.Proxy.HTTP), HTTPS: listenerOf(cfg.Proxy.HTTPS), Private: listenerOf(cfg.Proxy.Private),
-		IdleSeconds: int(cfg.Proxy.Idle().Seconds()), Balancers: cfg.Proxy.Balancers(),
+		IdleSeconds: int(cfg.Proxy.Idle().Seconds()), Balancers: cfg.Proxy.Balancers(), Health: listenerOf(cfg.Proxy.Health),
 	}
 	if dns, err := netip.ParseAddrPort(cfg.DNS); err == nil && dns.Addr().IsUnspecified() {
 		out.DNS = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), dns.Port()).String()

@@ -56,6 +56,7 @@ func (j *job) accept(seen *snapshot, templates string, now time.Time) {
 		return
 	}
 	j.setPassed(seen, templates)
+	j.drained.Store(seen.drained)
 	if j.cfg.Catalog != nil && j.cfg.Catalog.Home() != "" {
 		j.noteForeignRoutes(seen, now)
 		j.home.setLoaded(seen)

@@ -31,7 +31,7 @@ func TestRouterKeepsEveryFactOfAnEdgesCertificate(t *testing.T) {
 }
 
 func TestRouterKeepsEveryWarningOfAnEdge(t *testing.T) {
-	for _, cause := range []alarm.Cause{alarm.HTTPSMissing, alarm.HTTPSNotIssued, alarm.HTTPSExpires, alarm.ChainMissing, alarm.EditUndone, alarm.SettingsMissing, alarm.SettingsAwaited} {
+	for _, cause := range []alarm.Cause{alarm.HTTPSMissing, alarm.HTTPSNotIssued, alarm.HTTPSExpires, alarm.ChainMissing, alarm.EditUndone, alarm.SettingsMissing, alarm.SettingsAwaited, alarm.EdgeDrained} {
 		sent := &clusterv1.Facts{Warnings: []*clusterv1.Alarm{{Cause: string(alarm.AppShort)}, {Cause: string(cause)}}}
 		if got := alarm.WarningsFromProto(boundedFacts(sent).GetWarnings()); len(got) != 1 || got[0].Cause != cause {
 			t.Errorf("%s: got %v, want it without the warning that only a router may find", cause, got)

@@ -38,7 +38,7 @@ const (
 
 // edgeKinds are the kinds of alarms that a client may report. With other kinds it could
 // raise the alerts of regions.
-var edgeKinds = []alarm.Kind{alarm.Template, alarm.XDS, alarm.Route, alarm.Certificate, alarm.BadCertificate, alarm.Chain, alarm.Unserved, alarm.HTTPS, alarm.Settings, alarm.Edit}
+var edgeKinds = []alarm.Kind{alarm.Template, alarm.XDS, alarm.Route, alarm.Certificate, alarm.BadCertificate, alarm.Chain, alarm.Unserved, alarm.HTTPS, alarm.Settings, alarm.Edit, alarm.Drained}
 
 // edgeReports has what each connected client last said of itself. Safe for concurrent use.
 type edgeReports struct {

@@ -17,9 +17,9 @@ import (
 func drainCommand(e *env) *cobra.Command {
 	var wait time.Duration
 	c := e.withTargetFlags(&cobra.Command{
-		Use: "drain NAME...", Short: "Move traffic away from a machine, a worker or a region",
-		Long: `Move new traffic away from machines, a worker or a region, until 'firebreak
-undrain'. The machines keep running.
+		Use: "drain NAME...", Short: "Move traffic away from a machine, a worker, a region or an edge",
+		Long: `Move new traffic away from machines, a worker, a region or an edge, until
+'firebreak undrain'. The machines keep running.
 
     - A machine gets no new traffic, even if its app has no other machine. The
       drain ends if the machine is replaced, or stays stopped for a day. On its
@@ -29,10 +29,12 @@ undrain'. The machines keep running.
     - A region's machines get traffic only if no other region can take it. The
       region need not answer, but a global node must. The command warns of apps
       that have no healthy machine elsewhere.
+    - An edge's health URL answers 503, while its routes serve on. This needs a
+      global node. The command waits until the edge's proxy has the change.
 
-If NAME fits two of these, write machine/ID, REGION/WORKER or region/NAME. Only
-machines can be drained several at a time. On a worker, the command needs no
-certificate for that worker and its machines.
+If NAME fits two of these, write machine/ID, REGION/WORKER, region/NAME or
+edge/NAME. Only machines can be drained several at a time. On a worker, the
+command needs no certificate for that worker and its machines.
 
 ` + drainExitCodes,
 		Annotations: drainSection(),
@@ -51,8 +53,8 @@ certificate for that worker and its machines.
 
 func undrainCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
-		Use: "undrain NAME...", Short: "Give a machine, a worker or a region its traffic back",
-		Long:        "End the drain of machines, a worker or a region. NAME is as for\n'firebreak drain'.\n\n" + drainExitCodes,
+		Use: "undrain NAME...", Short: "Give a machine, a worker, a region or an edge its traffic back",
+		Long:        "End the drain of machines, a worker, a region or an edge. NAME is as for\n'firebreak drain'.\n\n" + drainExitCodes,
 		Annotations: drainSection(),
 		Example:     "  firebreak undrain fra",
 		Args:        cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -67,26 +69,29 @@ const drainExitCodes = `Exit codes:
     1  several workers have the machine, or machines are left after --wait
     2  NAME is ambiguous; nothing was changed
     3  NAME is unknown
-    4  NAME was not found, but some region did not answer`
+    4  NAME was not found, but some region did not answer; or an edge has not
+       confirmed the order`
 
 func drainSection() map[string]string {
-	return jsonhelp.Section("For machines:"+machineDrainJSON, pointsJSON, "For a worker:"+drainJSON, "For a region:"+regionDrainJSON)
+	return jsonhelp.Section("For machines:"+machineDrainJSON, pointsJSON, "For a worker:"+drainJSON, "For a region:"+regionDrainJSON, "For an edge:"+edgeDrainJSON)
 }
 
 // drain does what 'machine drain', 'worker drain' or 'region drain' does, or their undrain.
 func (e *env) drain(c *cobra.Command, names []string, cfg workeradmin.DrainConfig) error {
-	all, err := target.ToDrain(c.Context(), e.client, names)
+	all, err := target.ToDrain(c.Context(), e.client, names, cfg.Undo)
 	if err != nil {
 		return err
 	}
 	t := all[max(0, slices.IndexFunc(all, func(t target.Target) bool { return t.Kind != target.Machine }))]
 	switch {
 	case t.Kind != target.Machine && len(all) > 1:
-		return exit.Usagef("%v is a %s, and needs a command of its own: only machines can be named together", t, t.Kind)
+		return exit.Usagef("%v needs a command of its own: only machines can be named together", t)
 	case t.Kind != target.Worker && cfg.Wait > 0:
 		return exit.Usagef("--wait applies only to a worker, and %s is none: omit the flag, or check the name", names[0])
 	case t.Kind == target.Region:
 		return e.changeRegion(c.Context(), t.Name, e.regionDrain(cfg.Undo))
+	case t.Kind == target.Edge:
+		return e.drainEdge(c.Context(), t.Name, !cfg.Undo)
 	case t.Kind == target.Worker:
 		cfg.Report = remainingPrinter(&e.printer)
 		return workeradmin.DrainAt(c.Context(), e.client, t.Endpoint(), cfg)

@@ -66,6 +66,15 @@ func TestOneVerbDrainsAMachineAWorkerOrARegion(t *testing.T) {
 	)
 	s.startEdgeOf("e1", s.flags[1], routedEdge("iad"))
 	me.sees(says(`"e1"`), "status", "-o", "json")
+	me.tries(
+		verbCase{"drain e1 m1", exit.Usage, "edge/e1 needs a command of its own"},
+		verbCase{"drain edge/e2", exit.NotFound, "did you mean edge/e1"},
+		verbCase{"undrain e1 --json", 0, `{"edge":"e1","drained":false,"left":["e1"]}`},
+	)
+	if got := me.runs("drain", "e1", "--timeout", "3s"); !exitsWith(exit.Partial, "has not confirmed", "proxy.health")(got) {
+		t.Errorf("an edge without a health URL: %v", got)
+	}
+	me.sees(hasRow("edge/e1", "drained"), "route", "list")
 	me.tries(verbCase{"leave e1", exit.Failed, "is still running"})
 	me.on(s.workers["ams"]).tries(verbCase{"drain m2", 0, "m2.ams-1.ams is drained"})
 

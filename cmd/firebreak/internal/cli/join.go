@@ -285,6 +285,6 @@ roles | one object for each role on this host:
   sources | only for the worker daemon:
     name, answers |
   proxy | only with --proxy, --domain, --acme or --private:
-    kind, http, https, private, acme, certificates |
+    kind, http, https, health, private, acme, certificates |
     unit | the systemd unit that runs the proxy
 `

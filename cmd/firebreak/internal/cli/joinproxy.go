@@ -51,11 +51,14 @@ func printProxy(p *printer, r *join.ProxyResult) {
 	case r.Certificates != "":
 		fmt.Fprintf(p.out, "It asks no CA. For HTTPS, put certificates and their keys in %s.\n", r.Certificates)
 	}
+	if r.Health != "" {
+		fmt.Fprintf(p.out, "For DNS failover or a balancer, it answers health checks by HTTP at %s.\n", r.Health)
+	}
 	if ip, _, err := net.SplitHostPort(r.Private); err == nil {
 		fmt.Fprintf(p.out, "Containers on this host with 'dns: %s' reach apps at http://APP.firebreak.internal.\n", ip)
 	}
 	if public != "" {
-		fmt.Fprintln(p.out, "Next, point a name at this host in DNS, open these ports, and run on a worker:\n"+
+		fmt.Fprintln(p.out, "Next, point a name at this host in DNS, open the routes' ports, and run on a worker:\n"+
 			"  docker run -d --restart unless-stopped -p 8080 -l firebreak.app=shop -l firebreak.route=shop.example.com IMAGE")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/decision"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
@@ -67,6 +68,9 @@ func printRouteList(p *printer, list routeview.List) error {
 	printRefusals(p, list.Refused)
 	var rows [][]string
 	for _, d := range list.Decisions {
+		if edge, isDrain := decision.EdgeOf(d.Route); isDrain && d.App != "" {
+			d.Route = "edge/" + edge
+		}
 		if d.App != "" || slices.ContainsFunc(rows, func(row []string) bool { return row[0] == d.Route }) {
 			rows = append(rows, []string{d.Route, cmp.Or(d.App, "(taken back)"), cmp.Or(d.Home, "(all)"), utc(d.AtMS)})
 		}

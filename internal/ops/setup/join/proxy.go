@@ -23,6 +23,7 @@ type ProxyResult struct {
 	Unit         string `json:"unit"`
 	HTTP         string `json:"http"`
 	HTTPS        string `json:"https"`
+	Health       string `json:"health"`
 	Private      string `json:"private"`
 	ACME         string `json:"acme"`
 	Certificates string `json:"certificates"`
@@ -75,7 +76,7 @@ func (cfg Config) startWithProxy(ctx context.Context, e Enrolled) (Result, error
 	}
 	p := plan.Edge.Proxy
 	r.Proxy = &ProxyResult{
-		Kind: p.Kind, Unit: plan.Unit(), HTTP: p.HTTP, HTTPS: p.HTTPS, Private: p.Private, ACME: p.ACME, Certificates: p.Certificates,
+		Kind: p.Kind, Unit: plan.Unit(), HTTP: p.HTTP, HTTPS: p.HTTPS, Health: p.Health, Private: p.Private, ACME: p.ACME, Certificates: p.Certificates,
 	}
 	r.Warnings = slices.Concat(r.Warnings, plan.Warnings, cfg.keysBesideRoot())
 	ctx, cancel := regardless(ctx)

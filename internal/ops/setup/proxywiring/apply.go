@@ -19,7 +19,7 @@ const restartFile = ".restart-proxy"
 // Apply writes the files, and starts the proxy with them. The caller holds the layout's lock, and restarts
 // the edge afterwards.
 func (p *Plan) Apply(ctx context.Context) error {
-	for _, step := range []func() error{p.markRestart, p.writeEdge, p.createOutput, p.migrateConnections} {
+	for _, step := range []func() error{p.markRestart, p.writeEdge, p.createOutput, p.setKernelSwitch} {
 		if err := step(); err != nil {
 			return err
 		}

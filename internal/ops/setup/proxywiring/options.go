@@ -52,6 +52,7 @@ func (o Options) applyTo(l installation.Layout, p config.Proxy) (config.Proxy, e
 	case "only":
 		p.HTTP = ""
 		p.HTTPS = ""
+		p.Health = ""
 		p.ACME = ""
 		fallthrough
 	case "on":
@@ -72,7 +73,7 @@ func (o Options) applyTo(l installation.Layout, p config.Proxy) (config.Proxy, e
 
 func defaults(l installation.Layout, name string) config.Proxy {
 	p := config.Proxy{
-		Kind: name, HTTP: ":80", HTTPS: ":443",
+		Kind: name, HTTP: ":80", HTTPS: ":443", Health: ":7780",
 		Certificates: filepath.Join(l.Config, "certificates"), Settings: filepath.Join(l.Config, "routes"),
 	}
 	if p.SpeaksACME() {

@@ -44,7 +44,7 @@ func (p *Plan) checkPorts(ctx context.Context) error {
 
 // collides reports whether a TCP listener is in the way of one of the proxy's.
 func collides(p config.Proxy, address string) bool {
-	return overlap(address, p.HTTP) || overlap(address, p.HTTPS) || overlap(address, p.Private)
+	return overlap(address, p.HTTP) || overlap(address, p.HTTPS) || overlap(address, p.Health) || overlap(address, p.Private)
 }
 
 func overlap(a, b string) bool {

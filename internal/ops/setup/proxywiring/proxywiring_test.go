@@ -197,6 +197,9 @@ func TestTheUsersOwnTraefikGetsAWarningIfItCutsUploads(t *testing.T) {
 		h.write("/etc/traefik/"+tc.file, tc.text)
 		p, err := h.plan(Options{Kind: "traefik", ACME: "off"})
 		must(t, err)
+		if !strings.Contains(p.Warnings[0], "firebreak-health") {
+			t.Errorf("got %q, want a warning about the health URL", p.Warnings)
+		}
 		_, got, _ := strings.Cut(strings.Join(p.Warnings, "\n"), "restart Traefik: ")
 		if got != tc.want {
 			t.Errorf("%s\ngot %q, want a warning for %q", tc.text, p.Warnings, tc.want)

@@ -48,7 +48,6 @@ func removeRoutes(ctx context.Context, l installation.Layout, name, output strin
 		if _, err = setCaddyImport(l, false); errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
-		err = errors.Join(err, removeOurs(l.SystemPath(migrateFile)))
 	case name == "nginx":
 		err = restoreConnections(l)
 	case name == "haproxy": // its directory stays, because the running process reads that at each reload
@@ -56,7 +55,7 @@ func removeRoutes(ctx context.Context, l installation.Layout, name, output strin
 	case k.static != "" && !servesOthers(l, k, output):
 		err = removeUnit(ctx, l, k)
 	}
-	if err != nil {
+	if err := errors.Join(err, removeOurs(l.SystemPath(sysctlFile(name)))); err != nil {
 		return err
 	}
 	if name == "envoy" && exists(l.SystemPath(k.static)) { // it does not start without the file

@@ -36,7 +36,7 @@ func (p *Plan) prepareTraefik(ctx context.Context) error {
 	}
 	proxy := p.Edge.Proxy
 	wanted := proxyconfig.TraefikStatic(proxyconfig.Traefik{
-		HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, Private: proxy.Private, ACME: proxy.ACME, Lifetime: backend.Proxy(proxy).Lifetime(),
+		HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, Health: proxy.Health, Private: proxy.Private, ACME: proxy.ACME, Lifetime: backend.Proxy(proxy).Lifetime(),
 		Directory: filepath.Dir(p.template.To), Storage: "/var/lib/traefik/acme.json", Balancers: backend.Proxy(proxy).Balancers(),
 	})
 	static := traefikStatic(p.layout)
@@ -112,6 +112,11 @@ func (p *Plan) adoptTraefik(path, wanted string) error {
 	}
 	if proxy.ACME != "" && proxy.ACME != server {
 		return fmt.Errorf("%s names another CA: set certificatesResolvers.firebreak.acme.caServer to %s, or use --acme %s", path, proxy.ACME, server)
+	}
+	hasHealth := lookUp(static, "entryPoints.firebreak-health") != nil && lookUp(static, "ping") != nil
+	if proxy.Health != "" && !hasHealth {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the health URL does not answer until you add 'ping: {manualRouting: true}' and "+
+			"the entry point 'firebreak-health: {address: %q}' to %s, and restart Traefik", proxy.Health, path))
 	}
 	p.warnOfReadTimeouts(path, static)
 	return nil

@@ -13,11 +13,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
 )
 
-// ToDrain returns what each name of drain or undrain means: a machine, a worker or a region. A name
-// that fits no worker and no region counts as a machine, which may not exist.
+// ToDrain returns what each name of drain or undrain means: a machine, a worker, a region or an edge. A name
+// that fits none of the others counts as a machine, which may not exist. A name that an edge shares with a
+// worker or a region means that one, because one host can be both. With undo, an edge may have left the fleet.
 //
 // A worker without an address is the one of the node that the client asks by default.
-func ToDrain(ctx context.Context, c *client.Client, names []string) (all []Target, _ error) {
+func ToDrain(ctx context.Context, c *client.Client, names []string, undo bool) (all []Target, _ error) {
 	var l list
 	if slices.ContainsFunc(names, needsList) {
 		var err error
@@ -26,7 +27,7 @@ func ToDrain(ctx context.Context, c *client.Client, names []string) (all []Targe
 		}
 	}
 	for _, name := range names {
-		t, err := l.toDrain(ctx, c, name)
+		t, err := l.toDrain(ctx, c, name, undo)
 		if err != nil {
 			return nil, err
 		}
@@ -56,7 +57,7 @@ func fetchOrLocal(ctx context.Context, c *client.Client) (list, error) {
 	return l, nil
 }
 
-func (l list) toDrain(ctx context.Context, c *client.Client, name string) (Target, error) {
+func (l list) toDrain(ctx context.Context, c *client.Client, name string, undo bool) (Target, error) {
 	switch t := parse(name); {
 	case t.Kind == Region && c.Socket() != "":
 		return Target{}, needsGlobal(t)
@@ -64,11 +65,16 @@ func (l list) toDrain(ctx context.Context, c *client.Client, name string) (Targe
 		return t, nil
 	}
 	found := slices.DeleteFunc(l.called(name), func(t Target) bool { return t.Kind != Worker && t.Kind != Region })
+	if len(found) == 0 {
+		found = slices.DeleteFunc(l.called(name), func(t Target) bool { return t.Kind != Edge })
+	}
 	machine := Target{Kind: Machine, Name: name}
 	switch {
+	case len(found) == 0 && undo && parse(name).Kind == Edge:
+		return parse(name), nil
 	case len(found) == 0 && l.role == client.Global:
 		return Target{}, exit.With(exit.NotFound,
-			fmt.Errorf("no region %q: for a machine or a worker, send the command to that worker or to a router", name))
+			fmt.Errorf("no region %q: for a machine, a worker or an edge, send the command to that worker or to a router", name))
 	case len(found) == 0:
 		machine.Hint = l.hint(name)
 		return machine, nil
@@ -96,7 +102,7 @@ func (l list) hint(name string) string {
 	var names []string
 	for _, t := range l.targets {
 		switch {
-		case t.Kind != Worker && t.Kind != Region:
+		case t.Kind == Router || t.Kind == Global:
 		case isBare(name):
 			names = append(names, t.Name)
 		default:
@@ -114,7 +120,7 @@ func (l list) checkReach(t Target, c *client.Client) error {
 	switch {
 	case t.Kind == Region && l.role == client.Region && c.HasNode():
 		return needsGlobal(t)
-	case t.Kind == Region || t == l.self || t.Address != "":
+	case t.Kind != Worker || t == l.self || t.Address != "":
 		return nil
 	case l.role == client.Region:
 		return exit.Usagef("%v is another worker than %v: run the command on its host, or send it to a router", t, l.self)

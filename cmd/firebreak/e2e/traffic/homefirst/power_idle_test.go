@@ -144,6 +144,7 @@ func (p *probing) interrupt(fault string, length, after time.Duration, begin, en
 	tr := &traffic{}
 	tr.stop = judge.Start(tr.Record, steadyRoutes(fronts, "web", "cart", "news")...)
 	defer tr.stop()
+	defer p.startSteady(p.withHealthURLs(nil), succeeded)()
 	begin()
 	p.pauseUntil(time.Now().Add(length))
 	end()

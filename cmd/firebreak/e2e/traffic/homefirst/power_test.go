@@ -59,7 +59,7 @@ func stopAll(p *probing) {
 
 // endure sends requests while an outage begins, and then for some time.
 func (p *probing) endure(o outage, d time.Duration) {
-	routes := steadyRoutes(p.fronts, "web", "cart")
+	routes := p.withHealthURLs(steadyRoutes(p.fronts, "web", "cart"))
 	finish := p.startSteady(routes, succeeded)
 	o.stop(p)
 	finish()
@@ -68,7 +68,7 @@ func (p *probing) endure(o outage, d time.Duration) {
 
 // startOnlyEdges follows a total outage, so the edges have only their files.
 func (p *probing) startOnlyEdges() {
-	finish := p.startSteady(steadyRoutes(p.fronts, "web", "cart"), succeeded)
+	finish := p.startSteady(p.withHealthURLs(steadyRoutes(p.fronts, "web", "cart")), succeeded)
 	for _, e := range p.edges {
 		e.Start(p.t, "edge")
 	}

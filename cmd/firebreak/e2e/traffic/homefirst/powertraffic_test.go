@@ -52,6 +52,20 @@ func steadyRoutes(fronts []front, apps ...fleet.App) (routes []judge.Route) {
 	return routes
 }
 
+const healthAddress = "127.0.0.1:7780"
+
+// withHealthURLs adds two requests a second for the health URL of each proxy.
+func (p *probing) withHealthURLs(routes []judge.Route) []judge.Route {
+	for _, f := range p.fronts {
+		send := func(ctx context.Context, app fleet.App) (judge.Machine, error) {
+			_, _, err := judge.Request{Client: f.host.client, Host: healthAddress}.Do(ctx, healthAddress, app)
+			return judge.Machine{App: app}, err // the proxy itself answers
+		}
+		routes = append(routes, judge.Route{Proxy: "health URL of " + f.name, App: "health", Every: 500 * time.Millisecond, Send: send})
+	}
+	return routes
+}
+
 // startSteady sends requests until the result is called. That fails the test for a request that is not good.
 func (p *probing) startSteady(routes []judge.Route, good func(judge.Result) bool) (finish func()) {
 	tr := &traffic{}

@@ -55,8 +55,9 @@ func newRoutedWorld(t *testing.T, long bool, kinds ...realproxy.Kind) *world {
 // addRoutingEdge writes what join --proxy would, which needs systemd. keys are further lines of [proxy].
 func (w *world) addRoutingEdge(region, name string, kind realproxy.Kind, keys string) *edge {
 	e := w.joinEdge(region, name, region)
-	routes := config.Proxy{Kind: string(kind), HTTP: "127.0.0.1:8080"}
-	e.Write(w.t, "edge.toml", e.Read("edge.toml")+fmt.Sprintf("\n[proxy]\nkind = %q\nhttp = %q\n%s", routes.Kind, routes.HTTP, keys))
+	routes := config.Proxy{Kind: string(kind), HTTP: "127.0.0.1:8080", Health: healthAddress}
+	table := fmt.Sprintf("\n[proxy]\nkind = %q\nhttp = %q\nhealth = %q\n%s", routes.Kind, routes.HTTP, routes.Health, keys)
+	e.Write(w.t, "edge.toml", e.Read("edge.toml")+table)
 	dir := e.proxyDir()
 	harness.Check(w.t, os.MkdirAll(filepath.Join(dir, routes.Kind), 0o755))
 	templates, stop, err := realproxy.StartRoutesBeside(w.t.Context(), dir, e.network, routes)

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -23,31 +24,40 @@ func TestTheAppGetsTheRequestAsItWasSent(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true})
 	apps := w.startApps(t)
 	cases := map[string]func(*testing.T){}
-	for _, kind := range proxies {
-		cases[string(kind)+"/defaults"] = func(t *testing.T) {
-			c := apps.behind(t, w, kind, func(*realproxy.Config) {})
+	for _, r := range releases() {
+		cases[r.name+"/defaults"] = func(t *testing.T) {
+			c := apps.behind(t, w, r, func(*realproxy.Config) {})
 			together(t, map[string]func(*testing.T){
 				"TheProxyWaits":                c.testWaiting,
 				"AHangUpIsRepeatedRarely":      c.testHangUp,
 				"AHandshakeMayBeLate":          c.testLateHandshake,
 				"AnUploadMayBeRefused":         c.testEarlyAnswer,
+				"EachRequestHasItsConnection":  c.testNewConnections,
+				"NoUpgradeOpensATunnel":        c.testTunnels,
+				"HeadersArrive":                c.testUnusualHeaders,
 				"OddClientsAreServed":          c.testOddClients,
 				"TheAppGetsThePathOfItsLogin":  c.testPathsWithLogins,
 				"OtherHostsGetOddPaths":        c.testPathsWithoutLogins,
 				"AClientCannotForgeItsAddress": c.testForgedHeaders,
 			})
 		}
-		cases[string(kind)+"/configured"] = func(t *testing.T) {
-			c := apps.behind(t, w, kind, func(cfg *realproxy.Config) {
+		cases[r.name+"/configured"] = func(t *testing.T) {
+			c := apps.behind(t, w, r, func(cfg *realproxy.Config) {
 				cfg.Name += "-configured"
 				cfg.Routes.IdleTimeout = shortIdle.String()
 				cfg.Routes.TrustedBalancers = []string{balancerIP}
+				if r.name == string(realproxy.Caddy) {
+					addDocumentedOptions(t, filepath.Join(cfg.Dir, "caddy"))
+				}
 			})
 			together(t, map[string]func(*testing.T){
 				"NothingIsRepeatedAfterATimeOut": c.atBothListeners(c.timeOut),
 				"DataKeepsAnAnswerAlive":         c.atBothListeners(c.tricklingAnswer),
 				"DataKeepsAnUploadAlive":         c.atBothListeners(c.tricklingUpload),
 				"SilenceEndsAStream":             c.atBothListeners(c.silentStream),
+				"SilenceEndsAnUpload":            c.atBothListeners(c.silentUpload),
+				"NoUpgradeOpensATunnel":          c.testBalancersTunnels,
+				"OptionsLetHeadersPass":          c.testCaddysOptions,
 				"ABalancerIsBelieved":            c.testBalancer,
 				"ABalancerMaySpellAnAddress":     c.testBalancersSpellings,
 				"NobodyElseIsBelieved":           c.testOthersThanTheBalancer,
@@ -56,6 +66,36 @@ func TestTheAppGetsTheRequestAsItWasSent(t *testing.T) {
 	}
 	cases["Transport/defaults"] = func(t *testing.T) { apps.behindTransport(t, w).testWaiting(t) }
 	together(t, cases)
+}
+
+// release is a program of a proxy.
+type release struct {
+	name    string
+	kind    realproxy.Kind
+	program string // below realproxy.Tools; empty for the one that the other tests run
+}
+
+const (
+	olderCaddy  = "older-caddy"
+	newestNginx = "current-nginx"
+)
+
+// releases has the newest Caddy and nginx, and older ones whose defaults differ.
+func releases() []release {
+	all := []release{{olderCaddy, realproxy.Caddy, "older-caddy/bin/caddy"}, {newestNginx, realproxy.Nginx, "current-nginx/sbin/nginx"}}
+	for _, kind := range proxies {
+		all = append(all, release{name: string(kind), kind: kind})
+	}
+	return all
+}
+
+func (r release) choose(t *testing.T) func(*realproxy.Config) {
+	return func(cfg *realproxy.Config) {
+		cfg.Name = "edge-" + r.name
+		if r.program != "" {
+			cfg.Program = need.Program(t, filepath.Join(realproxy.Tools(), r.program))
+		}
+	}
 }
 
 func (c contract) testWaiting(t *testing.T) {
@@ -81,13 +121,15 @@ func together(t *testing.T, tests map[string]func(*testing.T)) {
 // contract is a proxy in front of the apps.
 type contract struct {
 	*front
-	apps *apps
+	apps    *apps
+	release string
 }
 
 // behind starts a proxy, and waits until it serves all apps. Each has a login, which its path /public
 // lacks and /public/admin has again. A response header stands for that login.
-func (a *apps) behind(t *testing.T, w *world, kind realproxy.Kind, change func(*realproxy.Config)) contract {
-	f := w.startFront(t, kind, change, func(cfg *realproxy.Config) {
+func (a *apps) behind(t *testing.T, w *world, r release, change func(*realproxy.Config)) contract {
+	kind := r.kind
+	f := w.startFront(t, kind, r.choose(t), change, func(cfg *realproxy.Config) {
 		samples := kind.Settings()
 		cfg.Routes.Settings = t.TempDir()
 		for _, server := range servers {
@@ -107,7 +149,7 @@ func (a *apps) behind(t *testing.T, w *world, kind realproxy.Kind, change func(*
 		f.private.await(t, request{host: server + ".firebreak.internal"}, server)
 	}
 	f.http.await(t, request{host: "single." + plain}, "go")
-	return contract{f, a}
+	return contract{f, a, r.name}
 }
 
 // behindTransport starts a proxy in Go. It has no private listener.
@@ -128,5 +170,5 @@ func (a *apps) behindTransport(t *testing.T, w *world) contract {
 	for _, server := range servers {
 		f.http.await(t, request{host: server + "." + plain}, server)
 	}
-	return contract{f, a}
+	return contract{front: f, apps: a}
 }

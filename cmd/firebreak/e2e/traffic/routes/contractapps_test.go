@@ -101,8 +101,12 @@ const largeAnswer = 32 << 20
 
 func (a *apps) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.count(r.URL.RawQuery, 1)
-	if r.URL.Path == "/hang-up" {
+	switch r.URL.Path {
+	case "/hang-up":
 		panic(http.ErrAbortHandler)
+	case "/cookie": // too large for the header of an answer
+		w.Header().Set("Got-App", fmt.Sprint("cookie of ", len(r.Header.Get("Cookie"))))
+		return
 	}
 	headers := map[string]string{}
 	for name, values := range r.Header {
@@ -110,6 +114,7 @@ func (a *apps) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	text, _ := json.Marshal(headers) // strings cannot fail
 	w.Header().Set("Got-Headers", string(text))
+	w.Header().Set("Got-Close", fmt.Sprint(r.Close))
 	w.Header().Set("Got-Path", path.Clean(r.URL.Path))
 	mirror("go").ServeHTTP(w, r)
 	switch r.URL.Path {

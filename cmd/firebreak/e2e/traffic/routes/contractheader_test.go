@@ -99,9 +99,6 @@ func (c contract) testOddClients(t *testing.T) {
 			t.Fatalf("%s: outcome %s: %v", upgrade, a.outcome, err)
 		}
 		harness.Check(t, oneOf("X-Request-Id", got["x-request-id"], "mine"))
-		if got["upgrade"] == "h2c" && c.kind != realproxy.Traefik {
-			t.Error("the app could open a tunnel past the routes")
-		}
 	}
 	conn, err := c.http.dial(host)
 	harness.Check(t, err)

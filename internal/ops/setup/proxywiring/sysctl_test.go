@@ -5,6 +5,25 @@ import (
 	"testing"
 )
 
+var (
+	migrateSwitch = kernelSwitches["caddy"].path()
+	migrateFile   = sysctlFile("caddy")
+)
+
+func TestTraefikMayReuseWaitingPorts(t *testing.T) {
+	const kernel = "/proc/sys/net/ipv4/tcp_tw_reuse"
+	h := newHost(t, "traefik")
+	h.write(kernel, "2\n")
+	h.wire(Options{Kind: "traefik"})
+	if h.read(kernel) != "1\n" || !strings.Contains(h.read(sysctlFile("traefik")), "\nnet.ipv4.tcp_tw_reuse = 1\n") {
+		t.Error("want the setting now and at each boot")
+	}
+	h.unwire()
+	if h.read(sysctlFile("traefik")) != "" {
+		t.Error("leave has left the file")
+	}
+}
+
 func TestTheKernelKeepsCaddysWaitingConnectionsUnlessTheUserObjects(t *testing.T) {
 	h := newHost(t, "caddy")
 	h.wire(Options{Kind: "caddy"})
