@@ -39,8 +39,10 @@ func checkPaths(f *config.Edge) (notes []string, err error) {
 	}
 	apps := c.Ready()
 	if c.KeepRoutes && c.Routes.SavedBy() == "" { // the restart is an upgrade
-		notes, err = checkHosts(c.Routes.Table(time.Now()), apps)
-		return notes, errors.Join(err, closedPaths(c, source.ID().Name))
+		table := c.Routes.Table(time.Now())
+		hosts, hostsErr := checkHosts(table, apps)
+		wildcards, wildcardsErr := checkWildcards(table, c.Place.Home)
+		return append(hosts, wildcards...), errors.Join(hostsErr, wildcardsErr, closedPaths(c, source.ID().Name))
 	}
 	return nil, closedPaths(c, source.ID().Name)
 }
