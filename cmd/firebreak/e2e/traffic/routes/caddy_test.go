@@ -74,6 +74,22 @@ func TestCaddy(t *testing.T) {
 			harness.Check(t, oneOf("target", f.http.await(t, request{host: "half." + plain, target: "/a/a/b"}, "half").Get("Got-Target"), "/a/b"))
 		}
 	})
+	t.Run("EachOfManyMachinesGetsRequests", func(t *testing.T) {
+		idle := map[string]bool{}
+		var machines []*regionv1.Machine
+		for i := range 40 {
+			name := fmt.Sprint("machine", i)
+			idle[name] = true
+			machines = append(machines, machineAt(t, startServer(t, name, ""), "wide", "", "wide."+plain))
+		}
+		w.publish(t, home, machines...)
+		harness.Await(t, "each machine has answered", func() error {
+			for range 100 {
+				delete(idle, f.http.send(request{host: "wide." + plain}).outcome)
+			}
+			return oneOf("idle machines", fmt.Sprint(idle), "map[]")
+		})
+	})
 	t.Run("AGETGoesToAnotherMachineAfterAHangUp", func(t *testing.T) {
 		f.http.await(t, request{host: "flaky." + plain}, "flaky")
 		for range 30 {
