@@ -46,19 +46,20 @@ func CertificateCopies(files []Spec) (dirs []string) {
 }
 
 // CheckRestart returns what an edge that starts now could not serve with these directories of certificates
-// and settings. A running edge hides such problems, because it keeps what it has last read. data is its data directory.
-func CheckRestart(proxy backend.Proxy, files []Spec, data string) error {
-	set := settings.New(proxy.Settings, proxy.Kind).Read()
-	errs := []error{set.Unusable()}
-	if settings.Predates(data) {
-		errs = append(errs, set.Reinterpreted())
-	}
+// and settings. A running edge hides such problems, because it keeps what it has last read.
+func CheckRestart(proxy backend.Proxy, files []Spec) error {
+	errs := []error{settings.New(proxy.Settings, proxy.Kind).Read().Unusable()}
 	_, err := os.Stat(proxy.Certificates)
 	hasCopies := func(dir string) bool { return len(certdir.New(dir).Read(time.Now()).All()) > 0 }
 	if proxy.Certificates != "" && err != nil && slices.ContainsFunc(CertificateCopies(files), hasCopies) {
 		errs = append(errs, fmt.Errorf("the proxy would lose its certificates: restore the directory proxy.certificates: %w", err))
 	}
 	return errors.Join(errs...)
+}
+
+// CheckUpgrade returns an error for each settings file whose meaning an upgrade of the edge would change.
+func CheckUpgrade(proxy backend.Proxy) error {
+	return settings.New(proxy.Settings, proxy.Kind).Read().Reinterpreted()
 }
 
 // read reports whether something has changed since the last call.

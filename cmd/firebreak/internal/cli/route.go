@@ -146,6 +146,7 @@ const routeSourcesJSON = `refused | claims that the edges of one home refuse:
 edges | the edges that were asked:
   edge, home, domains |
   error | why some or all of its routes are missing
+  settings, closed | for a URL: the settings files that apply; or why they close it, and true
 unasked | number of further edges
 predicted | true if no such edge keeps routes, and this is what new edges would decide
 complete | true if no edge has an error

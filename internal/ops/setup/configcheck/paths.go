@@ -16,6 +16,8 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
 // checkPaths returns the paths that the edge would end. It judges the machines and routes that the edge has saved,
@@ -42,7 +44,8 @@ func checkPaths(f *config.Edge) (notes []string, err error) {
 		table := c.Routes.Table(time.Now())
 		hosts, hostsErr := checkHosts(table, apps)
 		wildcards, wildcardsErr := checkWildcards(table, c.Place.Home)
-		return append(hosts, wildcards...), errors.Join(hostsErr, wildcardsErr, closedPaths(c, source.ID().Name))
+		settingsErr := template.CheckUpgrade(backend.Proxy(f.Proxy))
+		return append(hosts, wildcards...), errors.Join(hostsErr, wildcardsErr, settingsErr, closedPaths(c, source.ID().Name))
 	}
 	return nil, closedPaths(c, source.ID().Name)
 }

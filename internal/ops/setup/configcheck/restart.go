@@ -26,7 +26,7 @@ func checkRestart(ctx context.Context, f *config.Edge) (notes []string, err erro
 	}
 	if isOwnHost(f) && template.NeedRoutes(specs) {
 		directories := backend.Proxy{Kind: f.Proxy.Kind, Certificates: f.Proxy.Certificates, Settings: f.Proxy.Settings}
-		errs = append(errs, template.CheckRestart(directories, specs, f.Data))
+		errs = append(errs, template.CheckRestart(directories, specs))
 	}
 	if f.Proxy.Kind == "envoy" {
 		more, err := checkEnvoy(template.ListenersFile(specs), f.Proxy.Settings)

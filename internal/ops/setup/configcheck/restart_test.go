@@ -109,21 +109,21 @@ func TestARestartThatWouldDoHarmIsRefusedAndTheStepWorks(t *testing.T) {
 		},
 		"'# firebreak: replace' to keep its meaning": {
 			func(h edgeHost) {
-				h.write("data/routes.json", "{}")
+				h.write("data/routes.json", `{"fleet": "acme"}`)
 				h.write("routes/shop.example.com+hook.caddy", "header A b\n")
 			},
 			func(h edgeHost) { h.write("routes/shop.example.com+hook.caddy", "# firebreak: replace\nheader A b\n") },
 		},
 		"'# firebreak: add' if it should get the wider settings": {
 			func(h edgeHost) {
-				h.write("data/routes.json", "{}")
+				h.write("data/routes.json", `{"fleet": "acme"}`)
 				h.write("routes/_.example.com+admin.caddy", "header A b\n")
 			},
 			func(h edgeHost) { h.write("routes/shop.example.com.caddy", "# firebreak: add\nencode gzip\n") },
 		},
 		"blog.example.com.caddy.off closes the route": {
 			func(h edgeHost) {
-				h.write("data/routes.json", "{}")
+				h.write("data/routes.json", `{"fleet": "acme"}`)
 				h.write("routes/blog.example.com.caddy.off", "")
 			},
 			func(h edgeHost) {

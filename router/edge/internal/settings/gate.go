@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -26,13 +25,6 @@ import (
 
 // GateFile is the name of the Gate's file in the edge's data directory.
 const GateFile = "settings.json"
-
-// Predates reports whether a data directory is that of an edge which has kept routes, but has never had a Gate.
-func Predates(data string) bool {
-	_, noRoutes := os.Stat(filepath.Join(data, "routes.json"))
-	_, noGate := os.Stat(filepath.Join(data, GateFile))
-	return noRoutes == nil && noGate != nil
-}
 
 // Elsewhere is a file of settings that another edge has.
 type Elsewhere struct {

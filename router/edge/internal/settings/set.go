@@ -150,8 +150,8 @@ func (s *Set) Unusable() error {
 // addMark says that a file is meant to add up. Only Reinterpreted looks for it.
 var addMark = regexp.MustCompile(`(?m)^\s*#\s*firebreak:\s*add\s*$`)
 
-// Reinterpreted returns an error for each file that means something else to an edge that Predates the Gate. There, the
-// narrowest file replaces the others, and a wrong extension closes nothing.
+// Reinterpreted returns an error for each file that means something else under the rule that the narrowest file
+// replaces the others, and a wrong extension closes nothing.
 func (s *Set) Reinterpreted() error {
 	roots := map[string]route.Route{}
 	for p := range s.files {
