@@ -76,7 +76,7 @@ func TestAStrangerFindsNoContainerInTheREADMEsFleet(t *testing.T) {
 	w.await(stranger.Host, visit, "shop iad/")
 	w.await(stranger.Host, "curl -m 5 http://"+docker.IP+":61820", "game iad/")
 	stranger.want(w.first, 7501, 7601)
-	stranger.want(iad.edge, 80, 443)
+	stranger.want(iad.edge, 80, 443, 7780)
 	stranger.want(docker.Host, 7401, 61820)
 	w.awaitHealthy()
 
