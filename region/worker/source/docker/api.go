@@ -15,12 +15,13 @@ func alive(state string) bool { return state == "running" || state == "paused" |
 
 // summary is a container in the engine's list.
 type summary struct {
-	ID     string
-	Names  []string
-	Labels map[string]string
-	State  string
-	Status string // for people: "Up 5 minutes (healthy)"
-	Ports  []struct {
+	ID      string
+	Names   []string
+	Labels  map[string]string
+	Created int64 // in Unix seconds
+	State   string
+	Status  string // for people: "Up 5 minutes (healthy)"
+	Ports   []struct {
 		IP         string
 		PublicPort int
 		Type       string // "tcp" or "udp"

@@ -146,13 +146,9 @@ func (e engine) decode(ctx context.Context, path string, query url.Values, into 
 	return nil
 }
 
-// containers lists at least the containers that are alive, and with stopped all that exist.
-func (e engine) containers(ctx context.Context, stopped bool) (all []summary, err error) {
-	query := url.Values{}
-	if stopped || e.podman { // Podman would leave out those that are paused or stopping
-		query.Set("all", "true")
-	}
-	err = e.decode(ctx, "/containers/json", query, &all)
+// containers lists all containers that exist.
+func (e engine) containers(ctx context.Context) (all []summary, err error) {
+	err = e.decode(ctx, "/containers/json", url.Values{"all": {"true"}}, &all)
 	return all, err
 }
 

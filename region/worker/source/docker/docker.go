@@ -59,12 +59,14 @@ type source struct {
 	results  chan inspection // has room for all inspections that run
 
 	// Owned by list.
-	engine      engine
-	compared    time.Time         // zero means that events were missed since the last comparison
-	known       map[string]*entry // by container id
-	queue       []*entry          // to inspect, oldest first
-	inspections int               // started, and not applied yet
-	refusals    refusals
+	engine       engine
+	compared     time.Time         // zero means that events were missed since the last comparison
+	known        map[string]*entry // by container id
+	queue        []*entry          // to inspect, oldest first
+	inspections  int               // started, and not applied yet
+	refusals     refusals
+	stopped      []member // as of the last comparison
+	hasNewMember bool     // since then; it must not be judged by containers that have stopped or gone meanwhile
 }
 
 func newSource(cfg Config, c *client) *source {
@@ -89,7 +91,7 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 		s.compared = time.Time{}
 	}
 	first := s.compared.IsZero()
-	if first || now.Sub(s.compared) >= compareAfter {
+	if first || s.hasNewMember || now.Sub(s.compared) >= compareAfter {
 		if err := s.compare(ctx, first); err != nil {
 			return nil, err
 		}
@@ -103,7 +105,7 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	if first {
 		s.awaitNew(ctx, now.Add(firstListWithin))
 	}
-	s.refusals.judge(s.known)
+	s.refusals.judge(s.known, s.stopped)
 	if s.inbox.isWatched() { // only the daemon watches, and a command that lists once must decide nothing
 		s.refusals.save()
 	}
@@ -131,11 +133,13 @@ func (s *source) compare(ctx context.Context, first bool) error {
 	if err != nil {
 		return err
 	}
-	all, err := engine.containers(ctx, len(s.refusals.holders) > 0)
+	all, err := engine.containers(ctx)
 	if err != nil {
 		return err
 	}
 	s.refusals.keepOnly(all)
+	s.stopped = s.cfg.stoppedMembers(all)
+	s.hasNewMember = false
 	gone := maps.Clone(s.known)
 	for _, c := range all {
 		if !alive(c.State) || !s.cfg.considers(c.Labels) {

@@ -182,7 +182,8 @@ func (f *fake) answer(r *http.Request) (int, any) {
 func (f *fake) list() (all []object) {
 	for id, c := range f.containers {
 		name := c["Name"].(string)
-		all = append(all, object{"Id": id, "Names": []string{"/other/link", name},
+		created, _ := time.Parse(time.RFC3339Nano, fmt.Sprint(c["Created"]))
+		all = append(all, object{"Id": id, "Created": created.Unix(), "Names": []string{"/other/link", name},
 			"State": c["State"].(object)["Status"], "Status": fmt.Sprintf("Up %d seconds", time.Now().Unix()),
 			"Labels": c["Config"].(object)["Labels"], "Ports": listedPorts(c)})
 	}

@@ -108,7 +108,9 @@ func (s *source) apply(result inspection) {
 		c.ipv6 = true
 		e.onIPv6 = s.cfg.machine(*c)
 		e.stop.update(c)
-		e.member = memberOf(c)
+		isNew := e.member.project == ""
+		e.member = memberOf(e.id, e.app(), c.Config.Labels, c.Created)
+		s.hasNewMember = s.hasNewMember || isNew && e.member.app != ""
 		e.imageLabels = c.imageLabels
 	case err != nil && statusOf(err) != http.StatusNotFound:
 		e.err, e.pause = err, min(max(2*e.pause, firstRetry), compareAfter)

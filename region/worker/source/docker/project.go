@@ -14,19 +14,35 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 )
 
-// member is a container of a Compose project.
+// member is a container of a Compose project. It holds its app while it exists, also if it has stopped.
 type member struct {
+	id, app  string
 	project  string
 	created  time.Time
 	together []string // the projects that its label firebreak.projects names
 }
 
-func memberOf(c *container) member {
-	if composeApp(c.Config.Labels) == "" {
+// memberOf returns the zero member unless Compose has created the container.
+func memberOf(id, app string, labels map[string]string, created time.Time) member {
+	if composeApp(labels) == "" {
 		return member{}
 	}
-	together := strings.Fields(strings.ReplaceAll(c.Config.Labels[prefix+"projects"], ",", " "))
-	return member{c.Config.Labels[composeProject], c.Created, together}
+	together := strings.Fields(strings.ReplaceAll(labels[prefix+"projects"], ",", " "))
+	return member{id, app, labels[composeProject], created, together}
+}
+
+// stoppedMembers returns the members that do not run, and can be started.
+func (cfg Config) stoppedMembers(all []summary) (members []member) {
+	for _, c := range all {
+		if alive(c.State) || c.State == "removing" || c.State == "dead" || !cfg.considers(c.Labels) {
+			continue
+		}
+		if l, err := parseLabels(c.Labels); err == nil {
+			latest := time.Unix(c.Created+1, 0) // the list has only whole seconds
+			members = append(members, memberOf(c.ID, cmp.Or(l.settings.App, composeApp(c.Labels)), c.Labels, latest))
+		}
+	}
+	return members
 }
 
 // admits reports whether m may share an app with o. The label must name both projects, so that it means
@@ -80,23 +96,20 @@ func (r *refusals) keepOnly(all []summary) {
 }
 
 // judge gives each app to the project with its oldest container that is not refused, and refuses the others.
-func (r *refusals) judge(known map[string]*entry) {
-	var members []*entry
-	for id, e := range known {
-		if e.member.project != "" && e.app() != "" && r.holders[id] == "" {
-			members = append(members, e)
-		}
+func (r *refusals) judge(known map[string]*entry, stopped []member) {
+	members := slices.Clone(stopped)
+	for _, e := range known {
+		members = append(members, e.member)
 	}
-	slices.SortFunc(members, func(a, b *entry) int {
-		return cmp.Or(a.member.created.Compare(b.member.created), cmp.Compare(a.id, b.id))
-	})
+	members = slices.DeleteFunc(members, func(m member) bool { return m.app == "" || r.holders[m.id] != "" })
+	slices.SortFunc(members, func(a, b member) int { return cmp.Or(a.created.Compare(b.created), cmp.Compare(a.id, b.id)) })
 	oldest := map[string]member{} // by app
-	for _, e := range members {
-		holder, taken := oldest[e.app()]
+	for _, m := range members {
+		holder, taken := oldest[m.app]
 		if !taken {
-			oldest[e.app()] = e.member
-		} else if !holder.admits(e.member) && !e.member.admits(holder) {
-			r.holders[e.id] = holder.project
+			oldest[m.app] = m
+		} else if !holder.admits(m) && !m.admits(holder) {
+			r.holders[m.id] = holder.project
 			r.unsaved = true
 		}
 	}
@@ -110,7 +123,7 @@ func (r *refusals) explain(e *entry) error {
 	}
 	err := fmt.Errorf("the Compose project %[1]s had the app %[2]s before the project %[3]s: "+
 		"give %[3]s another app with the label firebreak.app; or, if both are to share the requests, add the label firebreak.projects=%[1]s,%[3]s; "+
-		"or, if %[1]s is gone for good, run 'docker compose -p %[3]s up -d --force-recreate'", holder, e.app(), e.member.project)
+		"or, if %[3]s replaces %[1]s, run 'docker compose -p %[1]s down', and then 'docker compose -p %[3]s up -d --force-recreate'", holder, e.app(), e.member.project)
 	if r.err != nil {
 		return fmt.Errorf("%w; a restart of the daemon would forget this, so correct the key 'docker.data': %w", err, r.err)
 	}

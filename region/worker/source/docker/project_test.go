@@ -63,6 +63,30 @@ func TestARefusedProjectNeverGetsTheAppByWaiting(t *testing.T) {
 	})
 }
 
+func TestAProjectKeepsItsAppWhileItIsStoppedButNotOnceItIsRemoved(t *testing.T) {
+	for name, c := range map[string]struct {
+		end  func(f *fake)
+		want string
+	}{
+		"stopped": {func(f *fake) { f.containers["id-v1"]["State"].(object)["Status"] = "exited" }, "next: the Compose project shop"},
+		"removed": {func(f *fake) { delete(f.containers, "id-v1") }, "next api"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFake(t)
+				f.up("v1", "shop", ".app=api")
+				follower := follow(t, sourceSavingIn(f, ""))
+				follower.until(verdict, "v1 api")
+				f.send("v1", "die", "")
+				f.change(func() { c.end(f) })
+				f.up("next", "branch", ".app=api")
+				f.send("next", "start", "")
+				follower.until(verdict, c.want)
+			})
+		})
+	}
+}
+
 func TestProjectsShareAnAppIfOneLabelNamesBoth(t *testing.T) {
 	for _, c := range []struct{ older, newer, want string }{
 		{"", "blue,green", "b api"},

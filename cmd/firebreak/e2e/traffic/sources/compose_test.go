@@ -109,7 +109,11 @@ func TestASecondProjectIsRefusedAndEachRemedyWorks(t *testing.T) {
 
 	c.shell(project, "docker compose -p next up -d api")
 	c.awaitStarted("shop-api-1")
-	c.shell(project, "docker compose down; docker compose -p next up -d --force-recreate api")
+
+	// A stopped container keeps the app.
+	c.shell(project, "docker compose -p next down; docker compose stop; docker compose -p later up -d api")
+	c.awaitStatus("before the project later", "'docker compose -p shop down'")
+	c.shell(project, "docker compose -p shop down; docker compose -p next up -d --force-recreate api")
 	c.awaitStarted("next-api-1")
 }
 
