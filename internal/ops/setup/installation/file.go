@@ -34,7 +34,7 @@ var firstPort = map[config.Role]int{
 	config.RoleRegion: 7400, config.RoleGlobal: 7500, config.RoleRouter: 7600, config.RoleEdge: 7700,
 }
 
-// heading begins every file that Draft has made.
+// heading marks a file that Draft has made. Users may add lines above it.
 const heading = "# Written when this host joined its fleet."
 
 // Draft returns the text of a new configuration file and its values.
@@ -118,7 +118,7 @@ type Origin struct {
 // OriginOf returns the origin of a role's configuration file.
 func (l Layout) OriginOf(role config.Role) Origin {
 	text, _ := configfile.ReadText(l.ConfigFile(role)) // a file that cannot be read counts as hand-made
-	drafted := strings.HasPrefix(string(text), heading)
+	drafted := strings.Contains(string(text), heading)
 	return Origin{drafted, detectedIn(text) != ""}
 }
 
@@ -134,9 +134,10 @@ func (l Layout) AddHome(home string) ([]byte, config.File, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	first, rest, _ := strings.Cut(string(old), "\n")
+	above, below, _ := strings.Cut(string(old), heading)
+	advice, rest, _ := strings.Cut(below, "\n")
 	var t fileText
-	t.line("%s", first)
+	t.line("%s", emptyHome.ReplaceAllString(above, "")+heading+advice)
 	t.key("home", home)
 	t.text = append(t.text, emptyHome.ReplaceAllString(rest, "")...)
 	f, err := config.Parse(config.RoleEdge, path, t.text)

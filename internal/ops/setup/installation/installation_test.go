@@ -115,7 +115,8 @@ func TestAnEditedAddressDoesNotCountAsDetected(t *testing.T) {
 	l, role := open(t), config.RoleRouter
 	text, _ := draft(t, l, planOf(role, Address{Host: "192.0.2.7", Detected: true}))
 	for text, want := range map[string]Origin{
-		text: {Drafted: true, Detected: true},
+		text:                       {Drafted: true, Detected: true},
+		"locality = 'eu'\n" + text: {Drafted: true, Detected: true},
 		strings.Replace(text, "192.0.2.7:", "198.51.100.7:", 1): {Drafted: true},
 		config.Example(role): {},
 	} {

@@ -134,7 +134,7 @@ func (l Layout) Redirect(moved config.Role, from, to string) error {
 	old := []byte(strconv.Quote(from))
 	for _, role := range l.Roles() {
 		text, _ := configfile.ReadText(l.ConfigFile(role)) // a file that cannot be read counts as hand-made
-		if role == moved || !bytes.HasPrefix(text, []byte(heading)) || !bytes.Contains(text, old) {
+		if role == moved || !bytes.Contains(text, []byte(heading)) || !bytes.Contains(text, old) {
 			continue
 		}
 		if err := l.Write(role, bytes.ReplaceAll(text, old, []byte(strconv.Quote(to)))); err != nil {
