@@ -43,7 +43,7 @@ func TestAMachineServesOnlyTheHostsThatItNames(t *testing.T) {
 			machines{shop, staging, labelled("iad", 3, "", unlabelled)}, "http m1", "http m2", 0,
 		},
 		"a machine without a label hides no spill": {
-			machines{failingShop, labelled("iad", 2, "", unlabelled), labelled("ams", 3, "*.x")}, "http m3", "http m3", 1,
+			machines{failingShop, labelled("iad", 2, "", unlabelled), labelled("ams", 3, "shop.x"), labelled("ams", 4, "staging.x")}, "http m3", "http m4", 1,
 		},
 		"a wildcard is a claim": {machines{shop, staging, labelled("iad", 3, "*.x")}, "http m1 m3", "http m2 m3", 0},
 		"another path is the same host": {
