@@ -92,6 +92,9 @@ func (e *Edge) explainSettings(host, path string) (text string, closed bool) {
 	if e.templates.Refuses(sum) || slices.ContainsFunc(e.alarms(), namesSum) {
 		return fmt.Sprintf("the proxy refuses %s", sum.Name()), true
 	}
+	if sum.Exempts() {
+		return sum.AllNames() + ", without any wider file,", false
+	}
 	return sum.AllNames(), false
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -21,7 +22,7 @@ func needOf(machines []catalog.Endpoint) proxyNeed {
 	switch {
 	case len(machines) == 0:
 		return noMachines
-	case slices.ContainsFunc(machines, needsProxy):
+	case slices.ContainsFunc(machines, routecheck.NeedsProxy):
 		return proxied
 	}
 	return dialed
@@ -36,7 +37,7 @@ type needs struct {
 func needsOf(candidates []catalog.Endpoint) needs {
 	n := needs{home: needOf(endpoint.HomeOf(candidates)), all: needOf(candidates)}
 	for _, e := range candidates {
-		if !needsProxy(e) {
+		if !routecheck.NeedsProxy(e) {
 			n.dialable = append(n.dialable, e)
 		}
 	}

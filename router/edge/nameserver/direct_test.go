@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -41,7 +42,7 @@ func TestOnlyADeclaredProtocolOnAFixedPortBypassesTheProxy(t *testing.T) {
 			}
 			e.Services = append(e.Services, s)
 		}
-		if got := needsProxy(e); got != want {
+		if got := routecheck.NeedsProxy(e); got != want {
 			t.Errorf("%s: needs the proxy: %v", services, got)
 		}
 	}

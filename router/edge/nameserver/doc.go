@@ -71,7 +71,7 @@
 // without machines, so a client can start before the app that it calls. The first query for an app
 // that the catalog lacks waits up to 2 s until the proxy has it.
 //
-// An app whose machines speak no HTTP (see needsProxy) has the names and answers at the top instead.
+// An app whose machines speak no HTTP (see routecheck.NeedsProxy) has the names and answers at the top instead.
 // Once the home has run an app, a name without a region has no foreign machine: see resolver.directView.
 //
 // Other domains go to the servers in resolv.conf, at most 512 queries at once and for 3 s each. Clients

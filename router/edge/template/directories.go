@@ -83,7 +83,8 @@ func (j *job) partProblem(seen *snapshot) error {
 	problems := j.parts.problems()
 	if j.usesRoutes() {
 		table := backend.Routes(j.cfg.Catalog) // Envoy's template reads no routes
-		problems = slices.Concat(problems, seen.user.settings.Problems(table), seen.user.certificates.Problems())
+		// An alarm is cut at a limit, and the proxy's output can be long, so that comes last.
+		problems = slices.Concat(seen.user.settings.Problems(table), seen.user.certificates.Problems(), problems)
 	}
 	switch len(problems) {
 	case 0:

@@ -71,6 +71,8 @@ func TestOperatorsSeeAndDecideTheRoutesOfEdgesAtTwoRouters(t *testing.T) {
 	sees("explain https://shop.example.com/api", hasRow("e-iad", "iad", `app web in iad \(100 %\)`))
 	sees("explain https://shop.example.com/api", hasRow("e-ams", "ams", `app api in ams \(100 %\)`))
 	sees("explain shop.example.com --edge e-iad -v", exitsWith(0, "without a health check: web1", "does not cover certificates"))
+	s.workers["ams"].says("publish redis1 --app redis --address 10.0.0.9 --port http=6379/redis", 0)
+	sees("explain redis --edge e-iad", says("if iad has ever run it, containers get no machine of another region"))
 	sees("explain db.example.com", exitsWith(exit.NotFound, "404"))
 	sees("route list --edge nobody", exitsWith(exit.Failed, "no edge"))
 	me.acts(exitsWith(exit.Usage), "route", "accept", "shop.example.com", "")

@@ -161,6 +161,8 @@ func (d decidedRoute) text() string {
 		return subject + "accepted for app " + d.App
 	case d.App != "":
 		return subject + "accepted for app " + d.App + ", but no machine of that app claims it, so no request moves until one does"
+	case len(d.served) > 0 && len(d.TakenBack) > 0:
+		return subject + "machines of " + alarm.JoinNames(d.served) + " still claim it, so only edges that need no acceptance go on serving it"
 	case len(d.served) > 0:
 		return subject + "machines of " + alarm.JoinNames(d.served) + " still claim it, so edges may go on serving it. " +
 			"To end it, stop them, and run this command again"

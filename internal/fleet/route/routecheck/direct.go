@@ -1,20 +1,18 @@
-package nameserver
+package routecheck
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
-	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 // firstPickedPort is the lowest port that Docker and Linux pick by themselves. No client can know such a port.
 const firstPickedPort = 32768
 
-// needsProxy is false only for a machine that declares no protocol of HTTP, and another one on a fixed port. A
+// NeedsProxy is false only for a machine that declares no protocol of HTTP, and another one on a fixed port. A
 // service http that declares nothing counts as HTTP, because the proxy sends its requests there.
-func needsProxy(e catalog.Endpoint) bool {
+func NeedsProxy(e endpoint.Endpoint) bool {
 	fixed := false
 	for _, s := range e.Services {
 		switch protocol := strings.ToLower(s.Protocol); {
@@ -38,5 +36,5 @@ func isHTTP(protocol string) bool {
 
 // isDeclared reports whether a protocol is neither a default of the sources, nor a typo that counts as tcp.
 func isDeclared(protocol string) bool {
-	return protocol != "" && protocol != "tcp" && protocol != "udp" && routecheck.Protocol(protocol) == nil
+	return protocol != "" && protocol != "tcp" && protocol != "udp" && Protocol(protocol) == nil
 }

@@ -1,5 +1,6 @@
 // Package routecheck checks the routes and protocols of a machine before it is published. An edge
-// skips a bad route without a word, so the publisher must tell the user.
+// skips a bad route without a word, so the publisher must tell the user. It also says which machines
+// clients can call without a proxy.
 package routecheck
 
 import (

@@ -104,7 +104,7 @@ func (t Tables) Match(u URL) Match {
 }
 
 func (m Match) whyNone() string {
-	const none = "No route matches, so the answer is 404: "
+	const none = "No route matches, so the answer is 404, unless the proxy has a default site: "
 	edges := m.answered()
 	var domains, near []string
 	for _, e := range edges {

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
 	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
@@ -162,6 +163,14 @@ func (a *Answer) applyPool(pool *poolview.Pool) {
 		}
 	}
 	slices.SortStableFunc(a.Machines, func(x, y Machine) int { return place(x) - place(y) })
+	isForeignDatabase := func(m Machine) bool {
+		e, _ := m.listed.Endpoint()
+		return m.Traffic && m.Region != pool.Home && !routecheck.NeedsProxy(e)
+	}
+	if pool.Home != "" && slices.ContainsFunc(a.Machines, isForeignDatabase) {
+		a.Warnings = append(a.Warnings, fmt.Sprintf("%[1]s speaks no HTTP, so if %[2]s has ever run it, containers get no machine of "+
+			"another region for %[1]s.firebreak.internal; REGION.%[1]s.firebreak.internal leads there", a.App, pool.Home))
+	}
 }
 
 // sockets returns a machine's addresses, with the port of the service if it has one.

@@ -10,7 +10,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
-const sumRemedy = "remove the conflict from one of the files, or put all settings for these URLs into the last one, with the line '# firebreak: replace'"
+const sumRemedy = "correct one of the files, or, if they only conflict, copy all settings into the last one, logins included, " +
+	"with the line '# firebreak: replace'"
 
 // errSpelling needs no alarm, because the URLs that the user has meant are served.
 var errSpelling = errors.New("the path differs in letter case from that of an exemption, which may have a login")
@@ -32,6 +33,9 @@ func (s Sum) Name() string { return namesOf(s.active) }
 
 // AllNames returns the paths of all Files.
 func (s Sum) AllNames() string { return namesOf(s.Files) }
+
+// Exempts reports whether the first of the Files replaces the wider ones.
+func (s Sum) Exempts() bool { return len(s.Files) > 0 && s.Files[0].exempts }
 
 // Remedy says what to do if the proxy refuses the Text of several files. It is empty for one file.
 func (s Sum) Remedy() string {
@@ -112,7 +116,7 @@ func (s *Sum) add(f *File) error {
 	case f.isBlank() || slices.Contains(s.Texts(), f.Text):
 		return nil
 	case f.exempts && len(s.active) > 0: // it was not written to stand beside them
-		return errSpelling
+		return fmt.Errorf("%w: %s applies only as it is spelled, so write the path as %s", errSpelling, f.Path, f.Pattern.Path)
 	}
 	for _, wider := range s.active {
 		if statement := cmp.Or(f.getsRound(wider, false), wider.getsRound(f, true)); statement != "" {
