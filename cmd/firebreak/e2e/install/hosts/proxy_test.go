@@ -26,6 +26,12 @@ func (s *site) tryProxy(kind string) {
 		acme = acmeDirectory
 	}
 	s.joinProxy(h, "fra", "umask 077; "+strings.Replace(s.guide.join, "caddy", kind, 1), acme)
+	if kind == "nginx" { // the first new edge since edge-iad has its login
+		s.await(s.first, "firebreak status 2>&1 || true", "Route waits for its settings")
+		for name := range strings.FieldsSeq(run(s.t, s.iad.region.edge, "cd /etc/firebreak/routes && ls *.caddy")) {
+			run(s.t, h, "echo '# none here' >/etc/firebreak/routes/"+strings.TrimSuffix(name, ".caddy")+".conf")
+		}
+	}
 	s.routesAt(s.fra.region, s.wildcard.cert)
 	s.paste(h, "firebreak join --proxy "+kind+" --private --acme "+acme)
 	s.callFromFra()
