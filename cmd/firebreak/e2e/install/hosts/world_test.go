@@ -178,7 +178,7 @@ func (w *world) joinEdge(r *region) {
 	run(w.t, r.edge, "systemctl enable --now nginx")
 	// The tests invent apps as they go, so the edge serves all, by its own copy of the example.
 	const shipped, own = "/usr/share/firebreak/nginx.conf.tmpl", "/etc/firebreak/nginx.conf.tmpl"
-	run(w.t, r.edge, "grep -v RefuseAllApps "+shipped+" >"+own+` && sed -i '1i apps = ["*"]' /etc/firebreak/edge.toml`)
+	run(w.t, r.edge, "grep -v RefuseAllApps "+shipped+" >"+own+` && sed -i -e '1a apps = ["*"]' -e '/^apps/d' /etc/firebreak/edge.toml`)
 	run(w.t, r.edge, "cat >>/etc/firebreak/edge.toml <<'END'\n"+strings.Replace(w.manual.edgeTemplate, shipped, own, 1)+"\nEND")
 	w.paste(r.edge, w.manual.edgeAsRoot)
 }
