@@ -55,7 +55,7 @@ func (e *Edge) routeAlarms() alarm.Findings {
 func (e *Edge) routeWarnings() alarm.Findings {
 	runs := func(app string) bool {
 		view, _ := e.catalog.Lookup(app)
-		return len(view.Endpoints) > 0 || view.Idle > 0
+		return backend.HasMachines(view)
 	}
 	return routeview.VacancyWarning(e.cfg.Home, backend.Routes(e.catalog), runs, time.Now())
 }

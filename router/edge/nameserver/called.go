@@ -15,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -119,10 +120,7 @@ func (c *calledApps) noteHome(name string, need proxyNeed) proxyNeed {
 		return cmp.Or(need, proxied) // the home may have run it
 	case need != noMachines && need != last && matters:
 		c.homes[name] = need
-		select {
-		case c.save <- struct{}{}:
-		default:
-		}
+		wakeup.Send(c.save)
 	}
 	return cmp.Or(need, last)
 }
