@@ -30,7 +30,7 @@ func (e engine) imageLabels(ctx context.Context, c *container) (map[string]strin
 }
 
 // dropInheritedLabels removes the labels of Firebreak, and those of Compose, if all of them come from
-// the image. Whoever builds an image must not choose its app or its routes. It returns a warning if it has
+// the image. An image alone must not set an app or a route. It returns a warning if it has
 // removed Firebreak's.
 func (c *container) dropInheritedLabels() (warning string) {
 	c.dropIfInherited(func(key string) bool { return strings.HasPrefix(key, "com.docker.compose.") })

@@ -146,7 +146,7 @@ type Part struct {
 	Settings    Sum
 }
 
-// Site is a route.Site whose routes are cut into parts. Every URL leads to the same app as before.
+// Site is a route.Site whose routes are cut into parts. Each part leads to the app of its route.
 type Site struct {
 	Host  string
 	Parts []Part // the first that includes a path applies
