@@ -1356,9 +1356,10 @@ type Token struct {
 	Stranded      bool                   `protobuf:"varint,15,opt,name=stranded,proto3" json:"stranded,omitempty"`                // it is active, but no global node of the fleet has one of its addresses
 	DnsNames      []string               `protobuf:"bytes,20,rep,name=dns_names,json=dnsNames,proto3" json:"dns_names,omitempty"` // granted to each host that joins with it
 	CreatedBy     string                 `protobuf:"bytes,10,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
-	Authority     string                 `protobuf:"bytes,11,opt,name=authority,proto3" json:"authority,omitempty"`                      // fingerprint; the token expires when the fleet issues from another authority
-	ShortLived    bool                   `protobuf:"varint,12,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"` // it admits only short-lived hosts
-	Home          string                 `protobuf:"bytes,40,opt,name=home,proto3" json:"home,omitempty"`                                // of the edges that join with it; may be empty
+	Authority     string                 `protobuf:"bytes,11,opt,name=authority,proto3" json:"authority,omitempty"`                         // fingerprint; the token expires when the fleet issues from another authority
+	ShortLived    bool                   `protobuf:"varint,12,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`    // it admits only short-lived hosts
+	Home          string                 `protobuf:"bytes,40,opt,name=home,proto3" json:"home,omitempty"`                                   // of the edges that join with it; may be empty
+	ReadsTables   bool                   `protobuf:"varint,41,opt,name=reads_tables,json=readsTables,proto3" json:"reads_tables,omitempty"` // the edges that join with it may run SQL, and read users' tables
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1505,6 +1506,13 @@ func (x *Token) GetHome() string {
 	return ""
 }
 
+func (x *Token) GetReadsTables() bool {
+	if x != nil {
+		return x.ReadsTables
+	}
+	return false
+}
+
 type CreateTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
@@ -1514,7 +1522,8 @@ type CreateTokenRequest struct {
 	TtlMs         int64                  `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	MaxUses       uint32                 `protobuf:"varint,5,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
 	ShortLived    bool                   `protobuf:"varint,6,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`
-	Home          string                 `protobuf:"bytes,40,opt,name=home,proto3" json:"home,omitempty"` // for the role edge only; may be empty
+	Home          string                 `protobuf:"bytes,40,opt,name=home,proto3" json:"home,omitempty"`                                   // for the role edge only; may be empty
+	ReadsTables   bool                   `protobuf:"varint,41,opt,name=reads_tables,json=readsTables,proto3" json:"reads_tables,omitempty"` // for the role edge only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1603,6 +1612,13 @@ func (x *CreateTokenRequest) GetHome() string {
 		return x.Home
 	}
 	return ""
+}
+
+func (x *CreateTokenRequest) GetReadsTables() bool {
+	if x != nil {
+		return x.ReadsTables
+	}
+	return false
 }
 
 type CreateTokenResponse struct {
@@ -2560,7 +2576,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05leave\x18\x04 \x01(\bR\x05leave\"\x10\n" +
-	"\x0eRevokeResponse\"\xb1\x03\n" +
+	"\x0eRevokeResponse\"\xd4\x03\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
@@ -2580,7 +2596,8 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\tauthority\x18\v \x01(\tR\tauthority\x12\x1f\n" +
 	"\vshort_lived\x18\f \x01(\bR\n" +
 	"shortLived\x12\x12\n" +
-	"\x04home\x18( \x01(\tR\x04home\"\xd8\x01\n" +
+	"\x04home\x18( \x01(\tR\x04home\x12!\n" +
+	"\freads_tables\x18) \x01(\bR\vreadsTables\"\xfb\x01\n" +
 	"\x12CreateTokenRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -2590,7 +2607,8 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\bmax_uses\x18\x05 \x01(\rR\amaxUses\x12\x1f\n" +
 	"\vshort_lived\x18\x06 \x01(\bR\n" +
 	"shortLived\x12\x12\n" +
-	"\x04home\x18( \x01(\tR\x04home\"[\n" +
+	"\x04home\x18( \x01(\tR\x04home\x12!\n" +
+	"\freads_tables\x18) \x01(\bR\vreadsTables\"[\n" +
 	"\x13CreateTokenResponse\x120\n" +
 	"\x05token\x18\x01 \x01(\v2\x1a.firebreak.issuer.v1.TokenR\x05token\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\"\x13\n" +
