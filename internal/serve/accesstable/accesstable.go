@@ -99,6 +99,7 @@ func makeRules() []Rule {
 		{issuer, "FollowRevocations", processes, "for processes that have not joined"},
 		{issuer, "Renew", processes, "a process renews its own certificate"},
 		{issuer, "Follow", processes, "streams addresses, trusted CAs, and the revocations that concern the caller"},
+		{issuer, "ReturnRevocations", processes, "only while the global nodes are rebuilt, and only what an operator has signed"},
 		{issuer, "Revoke", append([]identity.Role{identity.Operator}, processes...), "a process may revoke only itself"},
 		{issuer, "", []identity.Role{identity.Operator}, "manages join tokens, the hosts that used them, and the key that signs their certificates"},
 		{finder, "GetGlobals", processes, "a process that reaches no global node asks for their addresses"},

@@ -954,8 +954,9 @@ func (*FollowRevocationsRequest) Descriptor() ([]byte, []int) {
 
 type FollowRevocationsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Globals       []string               `protobuf:"bytes,1,rep,name=globals,proto3" json:"globals,omitempty"`         // gRPC host:port
-	Revocations   []*Signed              `protobuf:"bytes,2,rep,name=revocations,proto3" json:"revocations,omitempty"` // those that this stream has not sent yet
+	Globals       []string               `protobuf:"bytes,1,rep,name=globals,proto3" json:"globals,omitempty"`                      // gRPC host:port
+	Revocations   []*Signed              `protobuf:"bytes,2,rep,name=revocations,proto3" json:"revocations,omitempty"`              // those that this stream has not sent yet
+	LockedOut     []string               `protobuf:"bytes,3,rep,name=locked_out,json=lockedOut,proto3" json:"locked_out,omitempty"` // as in FollowResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1000,6 +1001,13 @@ func (x *FollowRevocationsResponse) GetGlobals() []string {
 func (x *FollowRevocationsResponse) GetRevocations() []*Signed {
 	if x != nil {
 		return x.Revocations
+	}
+	return nil
+}
+
+func (x *FollowRevocationsResponse) GetLockedOut() []string {
+	if x != nil {
+		return x.LockedOut
 	}
 	return nil
 }
@@ -1164,9 +1172,11 @@ type FollowResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Grant         *Grant                 `protobuf:"bytes,20,opt,name=grant,proto3" json:"grant,omitempty"` // of the caller; absent if it has none
 	Directions    *Directions            `protobuf:"bytes,1,opt,name=directions,proto3" json:"directions,omitempty"`
-	Trust         *Signed                `protobuf:"bytes,2,opt,name=trust,proto3" json:"trust,omitempty"`             // absent if the fleet has no issuing key
-	Issuer        string                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`           // fingerprint of the issuing key's certificate; empty if there is none
-	Revocations   []*Signed              `protobuf:"bytes,4,rep,name=revocations,proto3" json:"revocations,omitempty"` // those that this stream has not sent yet
+	Trust         *Signed                `protobuf:"bytes,2,opt,name=trust,proto3" json:"trust,omitempty"`                          // absent if the fleet has no issuing key
+	Issuer        string                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`                        // fingerprint of the issuing key's certificate; empty if there is none
+	Revocations   []*Signed              `protobuf:"bytes,4,rep,name=revocations,proto3" json:"revocations,omitempty"`              // those that this stream has not sent yet
+	LockedOut     []string               `protobuf:"bytes,5,rep,name=locked_out,json=lockedOut,proto3" json:"locked_out,omitempty"` // REGION/NAME of the workers whose last host an operator has revoked, sorted
+	Rebuilding    bool                   `protobuf:"varint,6,opt,name=rebuilding,proto3" json:"rebuilding,omitempty"`               // the global nodes have lost their data, and ask for ReturnRevocations
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1236,14 +1246,29 @@ func (x *FollowResponse) GetRevocations() []*Signed {
 	return nil
 }
 
+func (x *FollowResponse) GetLockedOut() []string {
+	if x != nil {
+		return x.LockedOut
+	}
+	return nil
+}
+
+func (x *FollowResponse) GetRebuilding() bool {
+	if x != nil {
+		return x.Rebuilding
+	}
+	return false
+}
+
 type RevokeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revocations   []*Signed              `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
-	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`                 // also revoke the last gateway of a region, the last router, the last global node, or the calling operator
-	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only check
-	Leave         bool                   `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`                 // the processes also leave the fleet, so routers stop expecting them
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state                protoimpl.MessageState `protogen:"open.v1"`
+	Revocations          []*Signed              `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
+	Force                bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`                                                             // also revoke the last gateway of a region, the last router, the last global node, or the calling operator
+	DryRun               bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`                                             // only check
+	Leave                bool                   `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`                                                             // the processes also leave the fleet, so routers stop expecting them
+	EndAutoscalingTokens bool                   `protobuf:"varint,5,opt,name=end_autoscaling_tokens,json=endAutoscalingTokens,proto3" json:"end_autoscaling_tokens,omitempty"` // a revoked operator's tokens for short-lived hosts end with the others
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *RevokeRequest) Reset() {
@@ -1304,8 +1329,16 @@ func (x *RevokeRequest) GetLeave() bool {
 	return false
 }
 
+func (x *RevokeRequest) GetEndAutoscalingTokens() bool {
+	if x != nil {
+		return x.EndAutoscalingTokens
+	}
+	return false
+}
+
 type RevokeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	EndedTokens   []string               `protobuf:"bytes,1,rep,name=ended_tokens,json=endedTokens,proto3" json:"ended_tokens,omitempty"` // ids of the active tokens that have ended with an operator
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1340,6 +1373,93 @@ func (*RevokeResponse) Descriptor() ([]byte, []int) {
 	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{21}
 }
 
+func (x *RevokeResponse) GetEndedTokens() []string {
+	if x != nil {
+		return x.EndedTokens
+	}
+	return nil
+}
+
+type ReturnRevocationsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revocations   []*Signed              `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"` // at most 256
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReturnRevocationsRequest) Reset() {
+	*x = ReturnRevocationsRequest{}
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReturnRevocationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReturnRevocationsRequest) ProtoMessage() {}
+
+func (x *ReturnRevocationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReturnRevocationsRequest.ProtoReflect.Descriptor instead.
+func (*ReturnRevocationsRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ReturnRevocationsRequest) GetRevocations() []*Signed {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
+}
+
+type ReturnRevocationsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReturnRevocationsResponse) Reset() {
+	*x = ReturnRevocationsResponse{}
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReturnRevocationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReturnRevocationsResponse) ProtoMessage() {}
+
+func (x *ReturnRevocationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReturnRevocationsResponse.ProtoReflect.Descriptor instead.
+func (*ReturnRevocationsResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{23}
+}
+
 // Token describes a token.
 type Token struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1366,7 +1486,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[22]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1498,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[22]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1511,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Token) GetId() string {
@@ -1530,7 +1650,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[23]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1662,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[23]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1675,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -1631,7 +1751,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[24]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1763,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[24]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1776,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateTokenResponse) GetToken() *Token {
@@ -1681,7 +1801,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[25]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1813,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[25]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1826,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{27}
 }
 
 type ListTokensResponse struct {
@@ -1718,7 +1838,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[26]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1850,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[26]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1863,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListTokensResponse) GetTokens() []*Token {
@@ -1762,7 +1882,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[27]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +1894,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[27]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +1907,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -1805,7 +1925,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[28]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1937,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[28]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1950,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{30}
 }
 
 // Member is a process that has joined, or an identity that was revoked.
@@ -1854,7 +1974,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[29]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +1986,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[29]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +1999,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Member) GetIdentity() string {
@@ -1976,7 +2096,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[30]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2108,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[30]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2121,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListMembersRequest) GetName() string {
@@ -2027,7 +2147,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[31]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2159,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[31]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2172,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -2074,7 +2194,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2206,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2219,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Operator) GetName() string {
@@ -2131,7 +2251,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2263,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2276,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{35}
 }
 
 type ListOperatorsResponse struct {
@@ -2168,7 +2288,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2300,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2313,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -2211,7 +2331,7 @@ type FinishRebuildRequest struct {
 
 func (x *FinishRebuildRequest) Reset() {
 	*x = FinishRebuildRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2343,7 @@ func (x *FinishRebuildRequest) String() string {
 func (*FinishRebuildRequest) ProtoMessage() {}
 
 func (x *FinishRebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2356,7 @@ func (x *FinishRebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRebuildRequest.ProtoReflect.Descriptor instead.
 func (*FinishRebuildRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{37}
 }
 
 type FinishRebuildResponse struct {
@@ -2248,7 +2368,7 @@ type FinishRebuildResponse struct {
 
 func (x *FinishRebuildResponse) Reset() {
 	*x = FinishRebuildResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2380,7 @@ func (x *FinishRebuildResponse) String() string {
 func (*FinishRebuildResponse) ProtoMessage() {}
 
 func (x *FinishRebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2393,7 @@ func (x *FinishRebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRebuildResponse.ProtoReflect.Descriptor instead.
 func (*FinishRebuildResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FinishRebuildResponse) GetChanged() bool {
@@ -2291,7 +2411,7 @@ type GetAuthorityRequest struct {
 
 func (x *GetAuthorityRequest) Reset() {
 	*x = GetAuthorityRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2423,7 @@ func (x *GetAuthorityRequest) String() string {
 func (*GetAuthorityRequest) ProtoMessage() {}
 
 func (x *GetAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2436,7 @@ func (x *GetAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*GetAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{39}
 }
 
 type GetAuthorityResponse struct {
@@ -2330,7 +2450,7 @@ type GetAuthorityResponse struct {
 
 func (x *GetAuthorityResponse) Reset() {
 	*x = GetAuthorityResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[38]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2462,7 @@ func (x *GetAuthorityResponse) String() string {
 func (*GetAuthorityResponse) ProtoMessage() {}
 
 func (x *GetAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[38]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2475,7 @@ func (x *GetAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*GetAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetAuthorityResponse) GetTrust() *Signed {
@@ -2391,7 +2511,7 @@ type SetAuthorityRequest struct {
 
 func (x *SetAuthorityRequest) Reset() {
 	*x = SetAuthorityRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[39]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2523,7 @@ func (x *SetAuthorityRequest) String() string {
 func (*SetAuthorityRequest) ProtoMessage() {}
 
 func (x *SetAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[39]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2536,7 @@ func (x *SetAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*SetAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetAuthorityRequest) GetTrust() *Signed {
@@ -2455,7 +2575,7 @@ type SetAuthorityResponse struct {
 
 func (x *SetAuthorityResponse) Reset() {
 	*x = SetAuthorityResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[40]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2587,7 @@ func (x *SetAuthorityResponse) String() string {
 func (*SetAuthorityResponse) ProtoMessage() {}
 
 func (x *SetAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[40]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2600,7 @@ func (x *SetAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*SetAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{42}
 }
 
 var File_firebreak_issuer_v1_issuer_proto protoreflect.FileDescriptor
@@ -2549,10 +2669,12 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x06remove\x18\x04 \x03(\tR\x06remove\"F\n" +
 	"\x12GrantNamesResponse\x120\n" +
 	"\x05grant\x18\x01 \x01(\v2\x1a.firebreak.issuer.v1.GrantR\x05grant\"\x1a\n" +
-	"\x18FollowRevocationsRequest\"t\n" +
+	"\x18FollowRevocationsRequest\"\x93\x01\n" +
 	"\x19FollowRevocationsResponse\x12\x18\n" +
 	"\aglobals\x18\x01 \x03(\tR\aglobals\x12=\n" +
-	"\vrevocations\x18\x02 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"\x7f\n" +
+	"\vrevocations\x18\x02 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\x12\x1d\n" +
+	"\n" +
+	"locked_out\x18\x03 \x03(\tR\tlockedOut\"\x7f\n" +
 	"\fRenewRequest\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12<\n" +
@@ -2562,7 +2684,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\"c\n" +
 	"\rFollowRequest\x12<\n" +
 	"\taddresses\x18\x01 \x01(\v2\x1e.firebreak.issuer.v1.AddressesR\taddresses\x12\x14\n" +
-	"\x05probe\x18\x02 \x01(\bR\x05probe\"\x8d\x02\n" +
+	"\x05probe\x18\x02 \x01(\bR\x05probe\"\xcc\x02\n" +
 	"\x0eFollowResponse\x120\n" +
 	"\x05grant\x18\x14 \x01(\v2\x1a.firebreak.issuer.v1.GrantR\x05grant\x12?\n" +
 	"\n" +
@@ -2570,13 +2692,23 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"directions\x121\n" +
 	"\x05trust\x18\x02 \x01(\v2\x1b.firebreak.issuer.v1.SignedR\x05trust\x12\x16\n" +
 	"\x06issuer\x18\x03 \x01(\tR\x06issuer\x12=\n" +
-	"\vrevocations\x18\x04 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"\x93\x01\n" +
+	"\vrevocations\x18\x04 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\x12\x1d\n" +
+	"\n" +
+	"locked_out\x18\x05 \x03(\tR\tlockedOut\x12\x1e\n" +
+	"\n" +
+	"rebuilding\x18\x06 \x01(\bR\n" +
+	"rebuilding\"\xc9\x01\n" +
 	"\rRevokeRequest\x12=\n" +
 	"\vrevocations\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x14\n" +
-	"\x05leave\x18\x04 \x01(\bR\x05leave\"\x10\n" +
-	"\x0eRevokeResponse\"\xd4\x03\n" +
+	"\x05leave\x18\x04 \x01(\bR\x05leave\x124\n" +
+	"\x16end_autoscaling_tokens\x18\x05 \x01(\bR\x14endAutoscalingTokens\"3\n" +
+	"\x0eRevokeResponse\x12!\n" +
+	"\fended_tokens\x18\x01 \x03(\tR\vendedTokens\"Y\n" +
+	"\x18ReturnRevocationsRequest\x12=\n" +
+	"\vrevocations\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"\x1b\n" +
+	"\x19ReturnRevocationsResponse\"\xd4\x03\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
@@ -2669,12 +2801,14 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x13REFUSAL_NAME_IN_USE\x10\x05\x12\x18\n" +
 	"\x14REFUSAL_HOST_REVOKED\x10\x06\x12\x13\n" +
 	"\x0fREFUSAL_INVALID\x10\a\x12\x17\n" +
-	"\x13REFUSAL_UNAVAILABLE\x10\b2\xfd\t\n" +
+	"\x13REFUSAL_UNAVAILABLE\x10\b2\xf1\n" +
+	"\n" +
 	"\rIssuerService\x12t\n" +
 	"\x11FollowRevocations\x12-.firebreak.issuer.v1.FollowRevocationsRequest\x1a..firebreak.issuer.v1.FollowRevocationsResponse0\x01\x12N\n" +
 	"\x05Renew\x12!.firebreak.issuer.v1.RenewRequest\x1a\".firebreak.issuer.v1.RenewResponse\x12S\n" +
 	"\x06Follow\x12\".firebreak.issuer.v1.FollowRequest\x1a#.firebreak.issuer.v1.FollowResponse0\x01\x12Q\n" +
-	"\x06Revoke\x12\".firebreak.issuer.v1.RevokeRequest\x1a#.firebreak.issuer.v1.RevokeResponse\x12`\n" +
+	"\x06Revoke\x12\".firebreak.issuer.v1.RevokeRequest\x1a#.firebreak.issuer.v1.RevokeResponse\x12r\n" +
+	"\x11ReturnRevocations\x12-.firebreak.issuer.v1.ReturnRevocationsRequest\x1a..firebreak.issuer.v1.ReturnRevocationsResponse\x12`\n" +
 	"\vCreateToken\x12'.firebreak.issuer.v1.CreateTokenRequest\x1a(.firebreak.issuer.v1.CreateTokenResponse\x12]\n" +
 	"\n" +
 	"ListTokens\x12&.firebreak.issuer.v1.ListTokensRequest\x1a'.firebreak.issuer.v1.ListTokensResponse\x12`\n" +
@@ -2705,7 +2839,7 @@ func file_firebreak_issuer_v1_issuer_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_issuer_v1_issuer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_firebreak_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_firebreak_issuer_v1_issuer_proto_goTypes = []any{
 	(Refusal)(0),                      // 0: firebreak.issuer.v1.Refusal
 	(*GetGlobalsRequest)(nil),         // 1: firebreak.issuer.v1.GetGlobalsRequest
@@ -2730,25 +2864,27 @@ var file_firebreak_issuer_v1_issuer_proto_goTypes = []any{
 	(*FollowResponse)(nil),            // 20: firebreak.issuer.v1.FollowResponse
 	(*RevokeRequest)(nil),             // 21: firebreak.issuer.v1.RevokeRequest
 	(*RevokeResponse)(nil),            // 22: firebreak.issuer.v1.RevokeResponse
-	(*Token)(nil),                     // 23: firebreak.issuer.v1.Token
-	(*CreateTokenRequest)(nil),        // 24: firebreak.issuer.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),       // 25: firebreak.issuer.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),         // 26: firebreak.issuer.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),        // 27: firebreak.issuer.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),        // 28: firebreak.issuer.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),       // 29: firebreak.issuer.v1.RevokeTokenResponse
-	(*Member)(nil),                    // 30: firebreak.issuer.v1.Member
-	(*ListMembersRequest)(nil),        // 31: firebreak.issuer.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),       // 32: firebreak.issuer.v1.ListMembersResponse
-	(*Operator)(nil),                  // 33: firebreak.issuer.v1.Operator
-	(*ListOperatorsRequest)(nil),      // 34: firebreak.issuer.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),     // 35: firebreak.issuer.v1.ListOperatorsResponse
-	(*FinishRebuildRequest)(nil),      // 36: firebreak.issuer.v1.FinishRebuildRequest
-	(*FinishRebuildResponse)(nil),     // 37: firebreak.issuer.v1.FinishRebuildResponse
-	(*GetAuthorityRequest)(nil),       // 38: firebreak.issuer.v1.GetAuthorityRequest
-	(*GetAuthorityResponse)(nil),      // 39: firebreak.issuer.v1.GetAuthorityResponse
-	(*SetAuthorityRequest)(nil),       // 40: firebreak.issuer.v1.SetAuthorityRequest
-	(*SetAuthorityResponse)(nil),      // 41: firebreak.issuer.v1.SetAuthorityResponse
+	(*ReturnRevocationsRequest)(nil),  // 23: firebreak.issuer.v1.ReturnRevocationsRequest
+	(*ReturnRevocationsResponse)(nil), // 24: firebreak.issuer.v1.ReturnRevocationsResponse
+	(*Token)(nil),                     // 25: firebreak.issuer.v1.Token
+	(*CreateTokenRequest)(nil),        // 26: firebreak.issuer.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),       // 27: firebreak.issuer.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),         // 28: firebreak.issuer.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),        // 29: firebreak.issuer.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),        // 30: firebreak.issuer.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),       // 31: firebreak.issuer.v1.RevokeTokenResponse
+	(*Member)(nil),                    // 32: firebreak.issuer.v1.Member
+	(*ListMembersRequest)(nil),        // 33: firebreak.issuer.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),       // 34: firebreak.issuer.v1.ListMembersResponse
+	(*Operator)(nil),                  // 35: firebreak.issuer.v1.Operator
+	(*ListOperatorsRequest)(nil),      // 36: firebreak.issuer.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),     // 37: firebreak.issuer.v1.ListOperatorsResponse
+	(*FinishRebuildRequest)(nil),      // 38: firebreak.issuer.v1.FinishRebuildRequest
+	(*FinishRebuildResponse)(nil),     // 39: firebreak.issuer.v1.FinishRebuildResponse
+	(*GetAuthorityRequest)(nil),       // 40: firebreak.issuer.v1.GetAuthorityRequest
+	(*GetAuthorityResponse)(nil),      // 41: firebreak.issuer.v1.GetAuthorityResponse
+	(*SetAuthorityRequest)(nil),       // 42: firebreak.issuer.v1.SetAuthorityRequest
+	(*SetAuthorityResponse)(nil),      // 43: firebreak.issuer.v1.SetAuthorityResponse
 }
 var file_firebreak_issuer_v1_issuer_proto_depIdxs = []int32{
 	5,  // 0: firebreak.issuer.v1.JoinRequest.addresses:type_name -> firebreak.issuer.v1.Addresses
@@ -2764,50 +2900,53 @@ var file_firebreak_issuer_v1_issuer_proto_depIdxs = []int32{
 	9,  // 10: firebreak.issuer.v1.FollowResponse.trust:type_name -> firebreak.issuer.v1.Signed
 	9,  // 11: firebreak.issuer.v1.FollowResponse.revocations:type_name -> firebreak.issuer.v1.Signed
 	9,  // 12: firebreak.issuer.v1.RevokeRequest.revocations:type_name -> firebreak.issuer.v1.Signed
-	23, // 13: firebreak.issuer.v1.CreateTokenResponse.token:type_name -> firebreak.issuer.v1.Token
-	23, // 14: firebreak.issuer.v1.ListTokensResponse.tokens:type_name -> firebreak.issuer.v1.Token
-	5,  // 15: firebreak.issuer.v1.Member.addresses:type_name -> firebreak.issuer.v1.Addresses
-	5,  // 16: firebreak.issuer.v1.Member.former_addresses:type_name -> firebreak.issuer.v1.Addresses
-	9,  // 17: firebreak.issuer.v1.Member.revocation:type_name -> firebreak.issuer.v1.Signed
-	30, // 18: firebreak.issuer.v1.ListMembersResponse.members:type_name -> firebreak.issuer.v1.Member
-	33, // 19: firebreak.issuer.v1.ListOperatorsResponse.operators:type_name -> firebreak.issuer.v1.Operator
-	9,  // 20: firebreak.issuer.v1.GetAuthorityResponse.trust:type_name -> firebreak.issuer.v1.Signed
-	9,  // 21: firebreak.issuer.v1.SetAuthorityRequest.trust:type_name -> firebreak.issuer.v1.Signed
-	15, // 22: firebreak.issuer.v1.IssuerService.FollowRevocations:input_type -> firebreak.issuer.v1.FollowRevocationsRequest
-	17, // 23: firebreak.issuer.v1.IssuerService.Renew:input_type -> firebreak.issuer.v1.RenewRequest
-	19, // 24: firebreak.issuer.v1.IssuerService.Follow:input_type -> firebreak.issuer.v1.FollowRequest
-	21, // 25: firebreak.issuer.v1.IssuerService.Revoke:input_type -> firebreak.issuer.v1.RevokeRequest
-	24, // 26: firebreak.issuer.v1.IssuerService.CreateToken:input_type -> firebreak.issuer.v1.CreateTokenRequest
-	26, // 27: firebreak.issuer.v1.IssuerService.ListTokens:input_type -> firebreak.issuer.v1.ListTokensRequest
-	28, // 28: firebreak.issuer.v1.IssuerService.RevokeToken:input_type -> firebreak.issuer.v1.RevokeTokenRequest
-	31, // 29: firebreak.issuer.v1.IssuerService.ListMembers:input_type -> firebreak.issuer.v1.ListMembersRequest
-	34, // 30: firebreak.issuer.v1.IssuerService.ListOperators:input_type -> firebreak.issuer.v1.ListOperatorsRequest
-	13, // 31: firebreak.issuer.v1.IssuerService.GrantNames:input_type -> firebreak.issuer.v1.GrantNamesRequest
-	38, // 32: firebreak.issuer.v1.IssuerService.GetAuthority:input_type -> firebreak.issuer.v1.GetAuthorityRequest
-	40, // 33: firebreak.issuer.v1.IssuerService.SetAuthority:input_type -> firebreak.issuer.v1.SetAuthorityRequest
-	36, // 34: firebreak.issuer.v1.IssuerService.FinishRebuild:input_type -> firebreak.issuer.v1.FinishRebuildRequest
-	1,  // 35: firebreak.issuer.v1.FinderService.GetGlobals:input_type -> firebreak.issuer.v1.GetGlobalsRequest
-	3,  // 36: firebreak.issuer.v1.FinderService.SuggestGlobals:input_type -> firebreak.issuer.v1.SuggestGlobalsRequest
-	16, // 37: firebreak.issuer.v1.IssuerService.FollowRevocations:output_type -> firebreak.issuer.v1.FollowRevocationsResponse
-	18, // 38: firebreak.issuer.v1.IssuerService.Renew:output_type -> firebreak.issuer.v1.RenewResponse
-	20, // 39: firebreak.issuer.v1.IssuerService.Follow:output_type -> firebreak.issuer.v1.FollowResponse
-	22, // 40: firebreak.issuer.v1.IssuerService.Revoke:output_type -> firebreak.issuer.v1.RevokeResponse
-	25, // 41: firebreak.issuer.v1.IssuerService.CreateToken:output_type -> firebreak.issuer.v1.CreateTokenResponse
-	27, // 42: firebreak.issuer.v1.IssuerService.ListTokens:output_type -> firebreak.issuer.v1.ListTokensResponse
-	29, // 43: firebreak.issuer.v1.IssuerService.RevokeToken:output_type -> firebreak.issuer.v1.RevokeTokenResponse
-	32, // 44: firebreak.issuer.v1.IssuerService.ListMembers:output_type -> firebreak.issuer.v1.ListMembersResponse
-	35, // 45: firebreak.issuer.v1.IssuerService.ListOperators:output_type -> firebreak.issuer.v1.ListOperatorsResponse
-	14, // 46: firebreak.issuer.v1.IssuerService.GrantNames:output_type -> firebreak.issuer.v1.GrantNamesResponse
-	39, // 47: firebreak.issuer.v1.IssuerService.GetAuthority:output_type -> firebreak.issuer.v1.GetAuthorityResponse
-	41, // 48: firebreak.issuer.v1.IssuerService.SetAuthority:output_type -> firebreak.issuer.v1.SetAuthorityResponse
-	37, // 49: firebreak.issuer.v1.IssuerService.FinishRebuild:output_type -> firebreak.issuer.v1.FinishRebuildResponse
-	2,  // 50: firebreak.issuer.v1.FinderService.GetGlobals:output_type -> firebreak.issuer.v1.GetGlobalsResponse
-	4,  // 51: firebreak.issuer.v1.FinderService.SuggestGlobals:output_type -> firebreak.issuer.v1.SuggestGlobalsResponse
-	37, // [37:52] is the sub-list for method output_type
-	22, // [22:37] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	9,  // 13: firebreak.issuer.v1.ReturnRevocationsRequest.revocations:type_name -> firebreak.issuer.v1.Signed
+	25, // 14: firebreak.issuer.v1.CreateTokenResponse.token:type_name -> firebreak.issuer.v1.Token
+	25, // 15: firebreak.issuer.v1.ListTokensResponse.tokens:type_name -> firebreak.issuer.v1.Token
+	5,  // 16: firebreak.issuer.v1.Member.addresses:type_name -> firebreak.issuer.v1.Addresses
+	5,  // 17: firebreak.issuer.v1.Member.former_addresses:type_name -> firebreak.issuer.v1.Addresses
+	9,  // 18: firebreak.issuer.v1.Member.revocation:type_name -> firebreak.issuer.v1.Signed
+	32, // 19: firebreak.issuer.v1.ListMembersResponse.members:type_name -> firebreak.issuer.v1.Member
+	35, // 20: firebreak.issuer.v1.ListOperatorsResponse.operators:type_name -> firebreak.issuer.v1.Operator
+	9,  // 21: firebreak.issuer.v1.GetAuthorityResponse.trust:type_name -> firebreak.issuer.v1.Signed
+	9,  // 22: firebreak.issuer.v1.SetAuthorityRequest.trust:type_name -> firebreak.issuer.v1.Signed
+	15, // 23: firebreak.issuer.v1.IssuerService.FollowRevocations:input_type -> firebreak.issuer.v1.FollowRevocationsRequest
+	17, // 24: firebreak.issuer.v1.IssuerService.Renew:input_type -> firebreak.issuer.v1.RenewRequest
+	19, // 25: firebreak.issuer.v1.IssuerService.Follow:input_type -> firebreak.issuer.v1.FollowRequest
+	21, // 26: firebreak.issuer.v1.IssuerService.Revoke:input_type -> firebreak.issuer.v1.RevokeRequest
+	23, // 27: firebreak.issuer.v1.IssuerService.ReturnRevocations:input_type -> firebreak.issuer.v1.ReturnRevocationsRequest
+	26, // 28: firebreak.issuer.v1.IssuerService.CreateToken:input_type -> firebreak.issuer.v1.CreateTokenRequest
+	28, // 29: firebreak.issuer.v1.IssuerService.ListTokens:input_type -> firebreak.issuer.v1.ListTokensRequest
+	30, // 30: firebreak.issuer.v1.IssuerService.RevokeToken:input_type -> firebreak.issuer.v1.RevokeTokenRequest
+	33, // 31: firebreak.issuer.v1.IssuerService.ListMembers:input_type -> firebreak.issuer.v1.ListMembersRequest
+	36, // 32: firebreak.issuer.v1.IssuerService.ListOperators:input_type -> firebreak.issuer.v1.ListOperatorsRequest
+	13, // 33: firebreak.issuer.v1.IssuerService.GrantNames:input_type -> firebreak.issuer.v1.GrantNamesRequest
+	40, // 34: firebreak.issuer.v1.IssuerService.GetAuthority:input_type -> firebreak.issuer.v1.GetAuthorityRequest
+	42, // 35: firebreak.issuer.v1.IssuerService.SetAuthority:input_type -> firebreak.issuer.v1.SetAuthorityRequest
+	38, // 36: firebreak.issuer.v1.IssuerService.FinishRebuild:input_type -> firebreak.issuer.v1.FinishRebuildRequest
+	1,  // 37: firebreak.issuer.v1.FinderService.GetGlobals:input_type -> firebreak.issuer.v1.GetGlobalsRequest
+	3,  // 38: firebreak.issuer.v1.FinderService.SuggestGlobals:input_type -> firebreak.issuer.v1.SuggestGlobalsRequest
+	16, // 39: firebreak.issuer.v1.IssuerService.FollowRevocations:output_type -> firebreak.issuer.v1.FollowRevocationsResponse
+	18, // 40: firebreak.issuer.v1.IssuerService.Renew:output_type -> firebreak.issuer.v1.RenewResponse
+	20, // 41: firebreak.issuer.v1.IssuerService.Follow:output_type -> firebreak.issuer.v1.FollowResponse
+	22, // 42: firebreak.issuer.v1.IssuerService.Revoke:output_type -> firebreak.issuer.v1.RevokeResponse
+	24, // 43: firebreak.issuer.v1.IssuerService.ReturnRevocations:output_type -> firebreak.issuer.v1.ReturnRevocationsResponse
+	27, // 44: firebreak.issuer.v1.IssuerService.CreateToken:output_type -> firebreak.issuer.v1.CreateTokenResponse
+	29, // 45: firebreak.issuer.v1.IssuerService.ListTokens:output_type -> firebreak.issuer.v1.ListTokensResponse
+	31, // 46: firebreak.issuer.v1.IssuerService.RevokeToken:output_type -> firebreak.issuer.v1.RevokeTokenResponse
+	34, // 47: firebreak.issuer.v1.IssuerService.ListMembers:output_type -> firebreak.issuer.v1.ListMembersResponse
+	37, // 48: firebreak.issuer.v1.IssuerService.ListOperators:output_type -> firebreak.issuer.v1.ListOperatorsResponse
+	14, // 49: firebreak.issuer.v1.IssuerService.GrantNames:output_type -> firebreak.issuer.v1.GrantNamesResponse
+	41, // 50: firebreak.issuer.v1.IssuerService.GetAuthority:output_type -> firebreak.issuer.v1.GetAuthorityResponse
+	43, // 51: firebreak.issuer.v1.IssuerService.SetAuthority:output_type -> firebreak.issuer.v1.SetAuthorityResponse
+	39, // 52: firebreak.issuer.v1.IssuerService.FinishRebuild:output_type -> firebreak.issuer.v1.FinishRebuildResponse
+	2,  // 53: firebreak.issuer.v1.FinderService.GetGlobals:output_type -> firebreak.issuer.v1.GetGlobalsResponse
+	4,  // 54: firebreak.issuer.v1.FinderService.SuggestGlobals:output_type -> firebreak.issuer.v1.SuggestGlobalsResponse
+	39, // [39:55] is the sub-list for method output_type
+	23, // [23:39] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_issuer_v1_issuer_proto_init() }
@@ -2822,7 +2961,7 @@ func file_firebreak_issuer_v1_issuer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_issuer_v1_issuer_proto_rawDesc), len(file_firebreak_issuer_v1_issuer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

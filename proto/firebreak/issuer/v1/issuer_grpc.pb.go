@@ -26,6 +26,7 @@ const (
 	IssuerService_Renew_FullMethodName             = "/firebreak.issuer.v1.IssuerService/Renew"
 	IssuerService_Follow_FullMethodName            = "/firebreak.issuer.v1.IssuerService/Follow"
 	IssuerService_Revoke_FullMethodName            = "/firebreak.issuer.v1.IssuerService/Revoke"
+	IssuerService_ReturnRevocations_FullMethodName = "/firebreak.issuer.v1.IssuerService/ReturnRevocations"
 	IssuerService_CreateToken_FullMethodName       = "/firebreak.issuer.v1.IssuerService/CreateToken"
 	IssuerService_ListTokens_FullMethodName        = "/firebreak.issuer.v1.IssuerService/ListTokens"
 	IssuerService_RevokeToken_FullMethodName       = "/firebreak.issuer.v1.IssuerService/RevokeToken"
@@ -53,6 +54,9 @@ type IssuerServiceClient interface {
 	Follow(ctx context.Context, in *FollowRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FollowResponse], error)
 	// Revoke stores revocations. FAILED_PRECONDITION: they need force.
 	Revoke(ctx context.Context, in *RevokeRequest, opts ...grpc.CallOption) (*RevokeResponse, error)
+	// ReturnRevocations gives rebuilt global nodes the revocations that a process has saved. It skips
+	// those that no operator has signed, and all unless the global nodes are being rebuilt.
+	ReturnRevocations(ctx context.Context, in *ReturnRevocationsRequest, opts ...grpc.CallOption) (*ReturnRevocationsResponse, error)
 	// CreateToken makes a token. FAILED_PRECONDITION: the fleet has no issuing key.
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
 	// ListTokens lists the tokens without their secrets, the oldest first.
@@ -134,6 +138,16 @@ func (c *issuerServiceClient) Revoke(ctx context.Context, in *RevokeRequest, opt
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RevokeResponse)
 	err := c.cc.Invoke(ctx, IssuerService_Revoke_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *issuerServiceClient) ReturnRevocations(ctx context.Context, in *ReturnRevocationsRequest, opts ...grpc.CallOption) (*ReturnRevocationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReturnRevocationsResponse)
+	err := c.cc.Invoke(ctx, IssuerService_ReturnRevocations_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -255,6 +269,9 @@ type IssuerServiceServer interface {
 	Follow(*FollowRequest, grpc.ServerStreamingServer[FollowResponse]) error
 	// Revoke stores revocations. FAILED_PRECONDITION: they need force.
 	Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error)
+	// ReturnRevocations gives rebuilt global nodes the revocations that a process has saved. It skips
+	// those that no operator has signed, and all unless the global nodes are being rebuilt.
+	ReturnRevocations(context.Context, *ReturnRevocationsRequest) (*ReturnRevocationsResponse, error)
 	// CreateToken makes a token. FAILED_PRECONDITION: the fleet has no issuing key.
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
 	// ListTokens lists the tokens without their secrets, the oldest first.
@@ -295,6 +312,9 @@ func (UnimplementedIssuerServiceServer) Follow(*FollowRequest, grpc.ServerStream
 }
 func (UnimplementedIssuerServiceServer) Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Revoke not implemented")
+}
+func (UnimplementedIssuerServiceServer) ReturnRevocations(context.Context, *ReturnRevocationsRequest) (*ReturnRevocationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReturnRevocations not implemented")
 }
 func (UnimplementedIssuerServiceServer) CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateToken not implemented")
@@ -398,6 +418,24 @@ func _IssuerService_Revoke_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(IssuerServiceServer).Revoke(ctx, req.(*RevokeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _IssuerService_ReturnRevocations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReturnRevocationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(IssuerServiceServer).ReturnRevocations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: IssuerService_ReturnRevocations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(IssuerServiceServer).ReturnRevocations(ctx, req.(*ReturnRevocationsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -571,6 +609,10 @@ var IssuerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Revoke",
 			Handler:    _IssuerService_Revoke_Handler,
+		},
+		{
+			MethodName: "ReturnRevocations",
+			Handler:    _IssuerService_ReturnRevocations_Handler,
 		},
 		{
 			MethodName: "CreateToken",

@@ -614,7 +614,7 @@ type Machine struct {
 	WhyNot      []string `protobuf:"bytes,25,rep,name=why_not,json=whyNot,proto3" json:"why_not,omitempty"` // why it is not routable
 	Draining    bool     `protobuf:"varint,26,opt,name=draining,proto3" json:"draining,omitempty"`          // its worker is being drained
 	Restarting  bool     `protobuf:"varint,27,opt,name=restarting,proto3" json:"restarting,omitempty"`      // it is suspect only because its node is in an orderly restart
-	// The id of a machine that has its address and port now. It is then not current.
+	// The id of a machine that has its address and port now, or its own id if its host is revoked. It is then not current.
 	DisplacedBy   string `protobuf:"bytes,28,opt,name=displaced_by,json=displacedBy,proto3" json:"displaced_by,omitempty"`
 	Expired       bool   `protobuf:"varint,29,opt,name=expired,proto3" json:"expired,omitempty"`       // it is suspect, and only a last resort: its short-lived host has expired
 	Unwritable    bool   `protobuf:"varint,30,opt,name=unwritable,proto3" json:"unwritable,omitempty"` // its node cannot write; it then has the mark restarting, unless it is draining
