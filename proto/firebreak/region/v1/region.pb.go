@@ -1606,6 +1606,7 @@ func (x *AddSchemaResponse) GetPlan() *SchemaPlan {
 
 type SchemaStatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"` // a worker whose rows are counted for owned_rows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1640,6 +1641,13 @@ func (*SchemaStatusRequest) Descriptor() ([]byte, []int) {
 	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{15}
 }
 
+func (x *SchemaStatusRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type SchemaStatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1651,7 +1659,8 @@ type SchemaStatusResponse struct {
 	Hidden        []string               `protobuf:"bytes,7,rep,name=hidden,proto3" json:"hidden,omitempty"`      // names under which records of dropped tables are kept
 	Withheld      uint64                 `protobuf:"varint,8,opt,name=withheld,proto3" json:"withheld,omitempty"` // records of unknown tables
 	Region        string                 `protobuf:"bytes,10,opt,name=region,proto3" json:"region,omitempty"`
-	Refused       string                 `protobuf:"bytes,9,opt,name=refused,proto3" json:"refused,omitempty"` // why the files of this node's configuration are not loaded; empty if they are
+	Refused       string                 `protobuf:"bytes,9,opt,name=refused,proto3" json:"refused,omitempty"`                       // why the files of this node's configuration are not loaded; empty if they are
+	OwnedRows     string                 `protobuf:"bytes,11,opt,name=owned_rows,json=ownedRows,proto3" json:"owned_rows,omitempty"` // the owner's rows in users' tables, as in "2 in volumes, 1 in leases"; empty if there are none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1752,6 +1761,13 @@ func (x *SchemaStatusResponse) GetRegion() string {
 func (x *SchemaStatusResponse) GetRefused() string {
 	if x != nil {
 		return x.Refused
+	}
+	return ""
+}
+
+func (x *SchemaStatusResponse) GetOwnedRows() string {
+	if x != nil {
+		return x.OwnedRows
 	}
 	return ""
 }
@@ -9124,8 +9140,9 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x05files\x18\x01 \x03(\v2\x1f.firebreak.region.v1.SchemaFileR\x05files\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\"H\n" +
 	"\x11AddSchemaResponse\x123\n" +
-	"\x04plan\x18\x01 \x01(\v2\x1f.firebreak.region.v1.SchemaPlanR\x04plan\"\x15\n" +
-	"\x13SchemaStatusRequest\"\xcc\x02\n" +
+	"\x04plan\x18\x01 \x01(\v2\x1f.firebreak.region.v1.SchemaPlanR\x04plan\"+\n" +
+	"\x13SchemaStatusRequest\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\"\xeb\x02\n" +
 	"\x14SchemaStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\breceived\x18\x02 \x01(\tR\breceived\x12\x16\n" +
@@ -9137,7 +9154,9 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\bwithheld\x18\b \x01(\x04R\bwithheld\x12\x16\n" +
 	"\x06region\x18\n" +
 	" \x01(\tR\x06region\x12\x18\n" +
-	"\arefused\x18\t \x01(\tR\arefused\"\\\n" +
+	"\arefused\x18\t \x01(\tR\arefused\x12\x1d\n" +
+	"\n" +
+	"owned_rows\x18\v \x01(\tR\townedRows\"\\\n" +
 	"\n" +
 	"SchemaIdle\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x14\n" +
