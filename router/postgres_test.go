@@ -16,7 +16,7 @@ func TestPostgresPortIsNeverSilentlyPartial(t *testing.T) {
 		r.set("web", 1)
 	}
 	_, r, _ := w.router(t.TempDir(), w.global.addr)
-	cfg, err := pgconn.ParseConfig("postgres://" + r.Addresses().Postgres + "?statement_timeout=1min")
+	cfg, err := pgconn.ParseConfig("postgres://" + r.Addresses().Postgres + "/regions?statement_timeout=1min")
 	if err != nil {
 		t.Fatal(err)
 	}

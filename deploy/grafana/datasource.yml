@@ -26,7 +26,7 @@ datasources:
     url: 127.0.0.1:7604
     user: grafana
     jsonData:
-      database: fleet
+      database: regions
       maxOpenConns: 8
       sslmode: disable
     #   sslmode: verify-full

@@ -61,7 +61,7 @@ func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error
 	}
 	switch scope := q.Scope; {
 	case scope.App != "" && len(scope.Regions) > 0:
-		return nil, sqlstate.BadSetting.Errorf("both firebreak.app and firebreak.regions are set").WithHint("RESET one of the two settings.")
+		return nil, sqlstate.BadSetting.Errorf("both firebreak.app and firebreak.regions are set").WithHint("Leave one of the two settings out.")
 	case scope.App != "":
 		req.Where = &routerv1.QueryRequest_App{App: scope.App}
 	case len(scope.Regions) > 0:
@@ -71,7 +71,7 @@ func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error
 	for _, name := range q.Scope.Regions {
 		if len(known) > 0 && !slices.Contains(known, fleet.Region(name)) {
 			return nil, sqlstate.BadSetting.Errorf("firebreak.regions: there is no region %q", name).
-				WithHint("The regions are %v. To query all of them, run RESET firebreak.regions.", known)
+				WithHint("The regions are %v. To query all of them, leave the setting out.", known)
 		}
 	}
 	return req, nil
@@ -112,7 +112,6 @@ func (a *postgresAnswer) add(m *routerv1.QueryResponse) error {
 		a.answered = true
 	}
 	a.end, a.first = m.GetEnd(), cmp.Or(a.first, m.GetRegion())
-	a.out.SetRegions(len(a.end.GetCoverage()))
 	if a.oneRegion && m.GetRegion() != a.first {
 		return nil
 	}
@@ -128,8 +127,7 @@ func (a *postgresAnswer) add(m *routerv1.QueryResponse) error {
 	return nil
 }
 
-const acceptPartial = "To accept a partial answer, run: BEGIN; SET LOCAL firebreak.partial = on; your SELECT; COMMIT. " +
-	"Without LOCAL, a connection pool passes the setting on to other clients."
+const acceptPartial = "To accept a partial answer, run: BEGIN; SET LOCAL firebreak.partial = on; your SELECT; COMMIT."
 
 // incomplete returns the error for an answer that does not cover all regions. If that is allowed,
 // it only warns.
@@ -155,10 +153,6 @@ func (a *postgresAnswer) incomplete(scope postgres.Scope) error {
 	if !scope.Partial {
 		return sqlstate.Partial.Errorf("%s", text).WithHint(acceptPartial)
 	}
-	warning := sqlstate.Warning.Errorf("%s", text)
-	if scope.PartialForSession { // behind a pooler, another client may have set it
-		warning = warning.WithHint("firebreak.partial is on for the whole session. RESET firebreak.partial ends that. If clients share connections, use SET LOCAL.")
-	}
-	a.out.Warn(warning)
+	a.out.Warn(sqlstate.Warning.Errorf("%s", text))
 	return nil
 }

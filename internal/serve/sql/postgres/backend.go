@@ -27,8 +27,6 @@ type Scope struct {
 	Partial bool     // a region that does not answer is a warning, not an error
 	Any     bool     // the first region that answers is enough
 	Merged  bool     // run the statement once, over the rows of all regions
-
-	PartialForSession bool // Partial comes from a SET without LOCAL
 }
 
 // Reader runs statements that read: a node or a router. Safe for concurrent use.

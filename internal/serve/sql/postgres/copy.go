@@ -40,6 +40,9 @@ func (s *session) prepareCopy(ctx context.Context, text string, w words, declare
 	if err != nil {
 		return nil, err
 	}
+	if format.binary && s.database == regionsDatabase { // DuckDB would take the region for the table's first column
+		return nil, sqlstate.NotSupported.Errorf("a binary COPY cannot name the added column region: connect to the database %s", mergedDatabase)
+	}
 	st, err := s.prepareQuery(ctx, "COPY", text, query, declared...)
 	if err == nil {
 		st.copies = format

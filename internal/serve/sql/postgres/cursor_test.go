@@ -2,7 +2,6 @@ package postgres_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -114,26 +113,7 @@ func TestCursorAndCopyReadAtARouterAsSelectDoes(t *testing.T) {
 	c := serveRouter(t).connect()
 	c.run("BEGIN; DECLARE c CURSOR FOR " + ids)
 	c.wantCopy("ams\ta\nams\tb\nnrt\ta\nnrt\tb\n", "COPY things (id) TO STDOUT")
-	c.run("SET firebreak.reduce = 'SELECT count(*) FROM rows'")
+	c.run("SET LOCAL firebreak.reduce = 'SELECT count(*) FROM rows'")
 	c.wantCopy("4\n", "COPY things TO STDOUT")
 	c.want("[ams a] [ams b] [nrt a]", "FETCH 3 c")
-}
-
-func TestHigherIsolationReadsWithAWarningAndNeverWrites(t *testing.T) {
-	p := serveNode(t)
-	for _, begin := range []string{
-		"START TRANSACTION ISOLATION LEVEL REPEATABLE READ",
-		"BEGIN ISOLATION LEVEL SERIALIZABLE READ WRITE",
-		"SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL SERIALIZABLE; BEGIN",
-	} {
-		c := p.connect(simple)
-		c.run(begin + "; SELECT 1; DECLARE c CURSOR FOR " + ids + "; FETCH c")
-		early := len(c.warnings)
-		c.run(ids + ";" + ids)
-		if early != 0 || len(c.warnings) != 1 || !strings.Contains(c.warnings[0], "latest rows") {
-			t.Errorf("%s: warnings are %q, %d of them at the first read", begin, c.warnings, early)
-		}
-		c.fails("0A000", "DELETE FROM things")
-		c.run("ROLLBACK; BEGIN ISOLATION LEVEL READ COMMITTED; DELETE FROM things; COMMIT")
-	}
 }

@@ -58,6 +58,8 @@ type port struct {
 	t    testing.TB
 	addr string
 	stop func()
+
+	router bool
 }
 
 func serve(t testing.TB, cfg postgres.Config) port {
@@ -76,7 +78,7 @@ func serve(t testing.TB, cfg postgres.Config) port {
 	})
 	stop := func() { cancel(); running.Wait() }
 	t.Cleanup(stop)
-	return port{t, server.Addr(), stop}
+	return port{t, server.Addr(), stop, cfg.Router}
 }
 
 func serveNode(t testing.TB) port { return serve(t, nodeOf(openDB(t, 0))) }
@@ -90,7 +92,11 @@ type client struct {
 
 // dial connects with these parameters of a URL.
 func (p port) dial(parameters string) (*client, error) {
-	cfg, err := pgx.ParseConfig("postgres://me@" + p.addr + "/fleet?statement_timeout=1min&" + parameters)
+	database := "fleet"
+	if p.router {
+		database = "regions"
+	}
+	cfg, err := pgx.ParseConfig("postgres://me@" + p.addr + "/" + database + "?statement_timeout=1min&" + parameters)
 	if err != nil {
 		return nil, err
 	}

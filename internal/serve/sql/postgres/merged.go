@@ -1,11 +1,8 @@
 package postgres
 
 import (
-	"hash/crc32"
 	"slices"
 	"strings"
-
-	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
@@ -13,25 +10,35 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlshape"
 )
 
-// The databases that a router lists. Any other name means fleetDatabase.
+// The databases of a router.
 const (
-	fleetDatabase  = "fleet"  // each region runs the statement
-	mergedDatabase = "merged" // the statement runs once, over the rows of all regions
+	mergedDatabase  = "merged"  // the statement runs once, over the rows of all regions
+	regionsDatabase = "regions" // each region runs the statement
 )
-
-// maxAdvised is the number of different statements for which a session suggests mergedDatabase.
-// A client that polls would otherwise fill its log.
-const maxAdvised = 100
 
 // databases returns the names that the catalog lists besides the session's own.
 func (s *session) databases() []string {
 	if !s.server.cfg.Router {
 		return nil
 	}
-	return []string{fleetDatabase, mergedDatabase}
+	return []string{mergedDatabase, regionsDatabase}
+}
+
+// checkDatabase refuses a name with which a client could take some regions for the whole fleet.
+func (s *session) checkDatabase() error {
+	ofRouter := s.database == mergedDatabase || s.database == regionsDatabase
+	switch {
+	case s.server.cfg.Router && !ofRouter:
+		// Most drivers hide a hint, so the message has the remedy.
+		return sqlstate.UnknownDatabase.Errorf("database %.60q does not exist: connect to %q for one answer over all regions, "+
+			"or to %q to let each region answer by itself", s.database, mergedDatabase, regionsDatabase)
+	case !s.server.cfg.Router && ofRouter:
+		return sqlstate.UnknownDatabase.Errorf("only a router has the database %q, and this is a region node: "+
+			`connect to a router, or to the database "firebreak" to read just this region`, s.database)
+	}
+	return nil
 }
 
 // regionColumn returns the column that a router adds to these columns.
@@ -80,55 +87,11 @@ func lacksTable(tables pgrewrite.Schema, tokens []pgrewrite.Token) bool {
 	return false
 }
 
-// checkMerged refuses the settings that mergedDatabase lacks. No setting may leave out regions for
-// longer than a transaction, because a pooler then gives the session to another client.
-func (s *settings) checkMerged(name, value string, local bool) error {
-	switch {
-	case !s.merged || value == "":
-	case name == settingReduce:
+// checkMerged refuses the setting that mergedDatabase lacks.
+func (s *settings) checkMerged(name, value string) error {
+	if s.merged && name == settingReduce && value != "" {
 		return sqlstate.NotSupported.Errorf("%s does not work in the database %s", name, mergedDatabase).
-			WithHint("Your SELECT already reads the rows of all regions. To combine the regions' own results, connect to the database %s.", fleetDatabase)
-	case !local && (name == settingRegions || name == settingApp):
-		return sqlstate.NotSupported.Errorf("%s cannot be set for a whole session of the database %s: a connection pool would pass it on to other clients", name, mergedDatabase).
-			WithHint("Write WHERE region = '…' or WHERE app = '…' in the statement, or use SET LOCAL in its transaction.")
+			WithHint("Your SELECT already reads the rows of all regions. To combine the regions' own results, connect to the database %s.", regionsDatabase)
 	}
 	return nil
-}
-
-// setForSession reports whether a setting's value comes from a SET without LOCAL.
-func (s *settings) setForSession(name string) bool {
-	_, local := s.local[name]
-	return !local && s.current[name] != "" && s.current[name] != s.startup[name]
-}
-
-// explainScope tells the client if a result may be mistaken for that of the whole fleet.
-func (s *session) explainScope(st *statement, out *Result) {
-	if s.settings.merged || !pgrewrite.ReadsTables(st.tokens) {
-		return
-	}
-	if s.database == mergedDatabase {
-		out.Warn(sqlstate.Warning.Errorf("this answer covers only one region, because this is the port of a region node").
-			WithHint("Connect to the database %s of a router. To read only this region, use another database name.", mergedDatabase))
-	}
-	for _, name := range []string{settingRegions, settingApp} {
-		if s.settings.setForSession(name) { // told each time: behind a pooler, this may be another client
-			s.notice(sqlstate.Notice.Errorf("this answer is limited by the session's setting %s = '%.200s'", name, s.settings.get(name)).
-				WithHint("RESET %s ends that. If clients share connections, use SET LOCAL.", name))
-		}
-	}
-	if out.regions < 2 || s.settings.get(settingReduce) != "" || len(s.advised) == maxAdvised {
-		return
-	}
-	sum := crc32.ChecksumIEEE([]byte(st.text))
-	if !slices.Contains(s.advised, sum) && sqlshape.CombinesRows(st.sqlite.SQL) {
-		s.advised = append(s.advised, sum)
-		s.notice(sqlstate.Notice.Errorf(sqlshape.Caveat).WithHint("For one answer over all regions, connect to the database %s.", mergedDatabase))
-	}
-}
-
-// notice sends a message that is less severe than a warning, unless the client has turned those off.
-func (s *session) notice(n *sqlstate.Error) {
-	if level := strings.ToLower(s.settings.get("client_min_messages")); level != "warning" && level != "error" {
-		s.send(new(pgproto3.NoticeResponse(response("NOTICE", n))))
-	}
 }

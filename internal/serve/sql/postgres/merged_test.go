@@ -48,44 +48,38 @@ func TestTheNamesOfComputedColumnsAreAliases(t *testing.T) {
 	node.want("[false 4] [true 1]", "SELECT id = 1, count(*) FROM vms GROUP BY 1 ORDER BY count DESC")
 }
 
-func TestMergedSessionKeepsNoScopeForTheNextClient(t *testing.T) {
+func TestSessionKeepsNoScopeForTheNextClient(t *testing.T) {
 	p := serveRouter(t)
-	c := p.connect("dbname=merged")
-	c.fails("0A000", "SET firebreak.regions = 'nrt'")
-	c.fails("0A000", "SET firebreak.app = 'web'")
-	c.fails("0A000", "SET LOCAL firebreak.reduce = 'SELECT 1'")
-	c.run("RESET firebreak.regions; BEGIN; SET LOCAL firebreak.regions = 'nrt'")
-	c.want("[nrt]", "SHOW firebreak.regions")
-	c.run("COMMIT")
-	c.want("[]", "SHOW firebreak.regions")
-	_, err := p.dial("dbname=merged&firebreak.regions=nrt")
-	wantCode(t, "0A000", err)
-}
-
-func TestEveryAnswerThatASessionSettingLimitsSaysSo(t *testing.T) {
-	p := serveRouter(t)
-	c := p.connect()
-	c.run("SET firebreak.regions = 'nrt'")
-	c.wantTold("firebreak.regions = 'nrt'", ids)
-	c.wantTold("firebreak.regions = 'nrt'", ids)
-	c.wantTold("", "SELECT 1")
-	c.run("RESET firebreak.regions; BEGIN; SET LOCAL firebreak.regions = 'nrt'")
-	c.wantTold("", ids)
-	p.connect("firebreak.regions=nrt").wantTold("", ids)
-}
-
-func TestTotalsPerRegionGetOneNoticeForEachStatement(t *testing.T) {
-	p := serveRouter(t)
-	for _, mode := range []string{prepared, untyped, simple} {
-		c := p.connect(mode)
-		c.wantTold("", "SELECT id FROM things")
-		c.wantTold("per region", "SELECT count(*) FROM things")
-		c.wantTold("", "SELECT count(*) FROM things")
-		c.wantTold("per region", "SELECT n FROM things GROUP BY n HAVING count(*) > 1")
-		c.run("SET firebreak.reduce = 'SELECT count(*) FROM rows'")
-		c.wantTold("", ids)
+	for _, database := range []string{"dbname=merged", "dbname=regions"} {
+		c := p.connect(database)
+		for _, setting := range []string{"regions = 'nrt'", "app = 'web'", "partial = on", "reduce = 'SELECT 1'"} {
+			c.fails("0A000", "SET firebreak."+setting)
+			c.fails("0A000", "SET SESSION firebreak."+setting)
+		}
+		c.run("SET firebreak.partial = false; RESET firebreak.regions; BEGIN; SET LOCAL firebreak.regions = 'nrt'")
+		c.want("[nrt]", "SHOW firebreak.regions")
+		c.run("COMMIT")
+		c.want("[]", "SHOW firebreak.regions")
+		p.connect(database, "firebreak.regions=nrt").want("[nrt]", "SHOW firebreak.regions")
 	}
-	p.connect("client_min_messages=warning").wantTold("", ids)
+	p.connect("dbname=merged").fails("0A000", "SET LOCAL firebreak.reduce = 'SELECT 1'")
+}
+
+func TestRouterRefusesOtherDatabasesAndNamesItsTwo(t *testing.T) {
+	p := serveRouter(t)
+	for _, name := range []string{"fleet", "postgres", "Merged", ""} {
+		_, err := p.dial("dbname=" + name)
+		wantCode(t, "3D000", err)
+		if text := err.Error(); !strings.Contains(text, `"merged" for one answer`) || !strings.Contains(text, `"regions" to let`) {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+	p.connect("dbname=merged").want("[2]", "SELECT count(*) FROM things")
+	p.connect("dbname=regions").want("[ams 2] [nrt 2]", "SELECT count(*) FROM things")
+}
+
+func TestRowsByRegionAreNeverCopiedWithoutNames(t *testing.T) {
+	serveRouter(t).connect().fails("0A000", `COPY (SELECT "id" FROM "public"."things") TO STDOUT (FORMAT "binary")`)
 }
 
 // migrating is a router whose fastest region does not list the table things yet.
@@ -114,10 +108,13 @@ func TestMergedTableHasItsTypesThoughTheFastestRegionLacksIt(t *testing.T) {
 	c.want("[true]", "SELECT ok FROM public.things AS t")
 }
 
-func TestNodeWarnsThatItDoesNotMerge(t *testing.T) {
+func TestNodeRefusesTheDatabasesOfARouter(t *testing.T) {
 	p := serveNode(t)
-	p.connect("dbname=merged").wantTold("only one region", ids)
-	p.connect().wantTold("", ids)
+	for _, name := range []string{"merged", "regions"} {
+		_, err := p.dial("dbname=" + name)
+		wantCode(t, "3D000", err)
+	}
+	p.connect("dbname=firebreak").wantTold("", ids)
 }
 
 func TestCatalogShowsTheMergedDatabaseAndItsRegionColumn(t *testing.T) {
@@ -128,10 +125,10 @@ func TestCatalogShowsTheMergedDatabaseAndItsRegionColumn(t *testing.T) {
 	)
 	p := serveRouter(t)
 	c := p.connect("dbname=merged")
-	c.want("[fleet] [merged]", databases)
+	c.want("[merged] [regions]", databases)
 	c.want("[worker text] [id text] [region text]", columns)
 	c.want("[worker] [id] [region]", key)
-	c = p.connect("dbname=other")
-	c.want("[fleet] [merged] [other]", databases)
+	c = p.connect("dbname=regions")
+	c.want("[merged] [regions]", databases)
 	c.want("[worker text] [id text]", columns)
 }

@@ -83,7 +83,6 @@ func (s *session) runPortal(ctx context.Context, p *portal) error {
 		p.close(s.memory)
 		return err
 	}
-	s.countRead(p.statement)
 	return nil
 }
 

@@ -75,7 +75,7 @@ func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
 	}
 	if err != nil {
 		e := errorOf(err).In(settingReduce)
-		return e.WithHint("%s", cmp.Or(e.Hint, "This setting applies to every SELECT until RESET "+settingReduce+"."))
+		return e.WithHint("%s", cmp.Or(e.Hint, "This setting applies to every SELECT of the transaction."))
 	}
 	expect(st, out, false)
 	return nil

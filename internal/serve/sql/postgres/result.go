@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"hash/maphash"
 	"io"
 	"os"
 	"slices"
@@ -28,7 +29,9 @@ type Result struct {
 	kinds    []pgvalue.Kinds  // of each column
 	warnings []*sqlstate.Error
 	regional bool // the first column is the region, which the rows do not store
-	regions  int  // in the coverage of a router's answer
+
+	summed bool   // sum is wanted
+	sum    uint64 // of the rows' hashes, so it does not depend on their order
 
 	// A row is its length in four bytes, then its values.
 	rows    int64
@@ -55,9 +58,6 @@ func (r *Result) SetColumns(names []string) {
 	}
 }
 
-// SetRegions records how many regions the answer is about, including those without rows.
-func (r *Result) SetRegions(n int) { r.regions = n }
-
 // Warn adds a warning for the client.
 func (r *Result) Warn(w *sqlstate.Error) { r.warnings = append(r.warnings, w) }
 
@@ -75,6 +75,9 @@ func (r *Result) Add(region string, row []record.Value) error {
 	binary.BigEndian.PutUint32(r.buffer[start:], uint32(len(r.buffer)-start-4))
 	r.parts[len(r.parts)-1].to = r.written + int64(len(r.buffer))
 	r.rows++
+	if r.summed {
+		r.sum += maphash.Comparable(rowSeed, [2]string{region, string(r.buffer[start:])})
+	}
 	if len(r.buffer) < resultMemory {
 		return nil
 	}

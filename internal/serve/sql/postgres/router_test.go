@@ -1,7 +1,6 @@
 package postgres_test
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -17,7 +16,6 @@ import (
 type regions struct{ db *sqlite.DB }
 
 func (r regions) Read(ctx context.Context, q postgres.Query, out *postgres.Result) error {
-	out.SetRegions(cmp.Or(len(q.Scope.Regions), 2))
 	for _, name := range []string{"nrt", "ams"} {
 		if q.Scope.App != "" || len(q.Scope.Regions) > 0 && !slices.Contains(q.Scope.Regions, name) {
 			continue
@@ -63,11 +61,12 @@ func TestRouterPutsTheRegionFirst(t *testing.T) {
 		c.wantColumns("region id", ids)
 		c.wantColumns("fleet_region Region", "SELECT id AS Region FROM things")
 		c.want("[3]", "SELECT 1 + $1::int", 2)
-		c.run("SET firebreak.regions = 'nrt'")
+		c.run("BEGIN; SET LOCAL firebreak.regions = 'nrt'")
 		c.want("[nrt a] [nrt b]", ids)
-		c.run("RESET ALL; SET firebreak.app = web")
+		c.run("RESET ALL; SET LOCAL firebreak.app = web")
 		c.wantColumns("region n", "SELECT n FROM things")
 		c.want("", "PRAGMA table_info(things)")
+		c.run("COMMIT")
 		c.fails("42703", `SELECT id FROM things WHERE "region" = 'ams'`)
 		c.fails("42704", "SET firebreak.region = 'nrt'")
 		c.fails("22023", "SET firebreak.regions = 'no/name'")
@@ -80,9 +79,11 @@ func TestReduceSeesTheRowsOfAllRegions(t *testing.T) {
 	for _, mode := range []string{prepared, untyped, simple} {
 		c := p.connect(mode)
 		c.want("[ams 1] [ams 2] [nrt 1] [nrt 2]", "SELECT n FROM things")
-		c.run("SET firebreak.reduce = $$SELECT sum(n), min(region) || '!' FROM rows$$")
+		const reduce = "BEGIN; SET LOCAL firebreak.reduce = $$SELECT sum(n), min(region) || '!' FROM rows$$"
+		c.run(reduce)
 		if mode == prepared {
 			c.fails("0A000", "SELECT n FROM things") // the client has kept the other columns
+			c.run("ROLLBACK; " + reduce)
 		}
 		c.want("[6 ams!]", "SELECT n FROM things")
 		c.want("[1]", "SELECT 1")

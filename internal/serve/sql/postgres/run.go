@@ -86,6 +86,8 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 		err = s.transaction.writes.Query(ctx, sqlite.Statement{SQL: q.SQL, Args: q.Args}, out.addFromStore)
 	case s.server.cfg.Router && !regional: // so that SELECT 1 tests a connection, and gives one row
 		err = s.compute(ctx, q, nil, out)
+	case s.wantsSnapshot() && args != nil && pgrewrite.ReadsTables(st.tokens):
+		err = s.readRepeatably(ctx, q, out)
 	default:
 		err = s.server.cfg.Reader.Read(ctx, q, out)
 	}
@@ -99,9 +101,6 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 		return err
 	}
 	expect(st.sqlite, out, args == nil)
-	if args != nil {
-		s.explainScope(st, out)
-	}
 	if !regional || q.Scope.Merged {
 		return nil
 	}

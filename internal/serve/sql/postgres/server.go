@@ -29,7 +29,7 @@
 // # On a router
 //
 // In the database merged, a SELECT runs once over the rows of all regions, and its result gets no added
-// column. PRAGMA and EXPLAIN still run in each region. Any other database name means the following.
+// column. PRAGMA and EXPLAIN still run in each region. The only other database is regions:
 //
 // Each region runs the whole SELECT, with its GROUP BY, ORDER BY and LIMIT. The router adds the column
 // region in front of each row, or fleet_region if the result has that name already, and sends the regions

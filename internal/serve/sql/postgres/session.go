@@ -45,7 +45,6 @@ type session struct {
 	settings    *settings
 	transaction transaction
 	tables      tables
-	advised     []uint32 // checksums of the statements for which the database merged was suggested
 	statements  map[string]*statement
 	portals     map[string]*portal // including cursors
 

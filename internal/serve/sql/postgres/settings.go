@@ -13,7 +13,7 @@ import (
 type settings struct {
 	router, readOnly bool
 	merged           bool              // the session uses a router's database merged
-	startup          map[string]string // what RESET returns to
+	startup          map[string]string // what RESET returns to; nil while the session starts
 	committed        map[string]string // what a rollback returns to
 	current          map[string]string
 	local            map[string]string // of SET LOCAL, until the transaction ends
@@ -103,7 +103,7 @@ func (s *settings) set(name, value string, local bool) (err error) {
 	if err := s.checkName(name); err != nil {
 		return err
 	}
-	if err := s.checkMerged(name, value, local); err != nil {
+	if err := s.checkMerged(name, value); err != nil {
 		return err
 	}
 	if len(value) > maxSetting {
@@ -113,6 +113,10 @@ func (s *settings) set(name, value string, local bool) (err error) {
 		if value, err = check(value); err != nil {
 			return errorOf(err).In(name)
 		}
+	}
+	if isOurs(name) && !local && s.startup != nil && value != s.atStart(name) {
+		return sqlstate.NotSupported.Errorf("%s needs SET LOCAL: a connection pool would pass a plain SET on to other clients", name).
+			WithHint("Write SET LOCAL after BEGIN, or in the same query as your SELECT.")
 	}
 	if local || isMode(name) {
 		s.local[name] = value
@@ -166,6 +170,6 @@ func (s *settings) timeout() time.Duration {
 func (s *settings) scope() Scope {
 	return Scope{
 		Regions: splitList(s.get(settingRegions)), App: s.get(settingApp), Merged: s.merged,
-		Partial: s.get(settingPartial) == "on", PartialForSession: s.setForSession(settingPartial),
+		Partial: s.get(settingPartial) == "on",
 	}
 }

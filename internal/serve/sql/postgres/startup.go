@@ -48,6 +48,9 @@ func (s *session) start() error {
 		s.server.recordFailedLogin(s.raw.RemoteAddr(), err)
 		return err
 	}
+	if err := s.checkDatabase(); err != nil {
+		return err
+	}
 	s.in.SetMaxBodyLen(maxMessage)
 	s.settings, err = newSettings(s.server.cfg.Router, s.readOnly != "", s.database, hello.Parameters)
 	return err

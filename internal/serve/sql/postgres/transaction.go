@@ -6,7 +6,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
@@ -17,9 +16,9 @@ type transaction struct {
 	failed bool                // an error has aborted the block, and the client has not rolled back yet
 	writes *sqlite.Transaction // nil before the first write
 
+	reads       []pastRead // only if the client wants a snapshot
 	savepoints  []savepoint
 	unusedLocal bool  // no statement has followed SET LOCAL
-	reads       int   // statements that have read tables
 	commitError error // set while the latest ROLLBACK TO has failed
 }
 
@@ -60,26 +59,6 @@ func (s *session) lock(ctx context.Context, verb string) (err error) {
 		s.transaction.writes, err = s.server.cfg.Writer.Transaction(s.withClient(wait))
 	}
 	return err
-}
-
-// wantsSnapshot reports whether the client asked for one snapshot for the whole transaction. Reading
-// tools always do. The port has one only for each statement, so it refuses to write in such a
-// transaction, and warns when the difference begins to matter.
-func (s *session) wantsSnapshot() bool {
-	level := s.settings.get(transactionIsolation)
-	return level == "repeatable read" || level == "serializable"
-}
-
-// countRead warns at the second read of a transaction that wants one snapshot.
-func (s *session) countRead(st *statement) {
-	if st.kind != read || !s.wantsSnapshot() || !pgrewrite.ReadsTables(st.tokens) {
-		return
-	}
-	s.transaction.reads++
-	if s.transaction.reads == 2 {
-		s.warn(sqlstate.Warning.Errorf("each statement sees the latest rows, even at the isolation level %s", s.settings.get(transactionIsolation)).
-			WithHint("Read rows that must be consistent in one SELECT."))
-	}
 }
 
 // withClient names this session as the client of writes.

@@ -1,6 +1,5 @@
 // Package sqlshape tells from the text of a SELECT whether running it in each region can give
-// another answer than one database would. The command line and the PostgreSQL port then suggest a
-// merged query.
+// another answer than one database would. The command line then suggests a merged query.
 package sqlshape
 
 import (

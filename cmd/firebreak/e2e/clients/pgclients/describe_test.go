@@ -70,7 +70,7 @@ func (w *world) psqlReadsTheCatalog(t *testing.T) {
 
 func (w *world) describe(t *testing.T, psql string) {
 	for _, d := range descriptions {
-		cmd := exec.CommandContext(t.Context(), psql, plain(w.node.Postgres), "--no-psqlrc", "--no-align", "--field-separator=,", "-c", d.command)
+		cmd := exec.CommandContext(t.Context(), psql, plain(w.node), "--no-psqlrc", "--no-align", "--field-separator=,", "-c", d.command)
 		cmd.Env = append(environment(), "LC_ALL=C.UTF-8")
 		r := exectest.Run(t, cmd)
 		out := strings.ReplaceAll(r.Out, "\n    ", "\n")
@@ -86,7 +86,7 @@ func (w *world) complete(t *testing.T, psql string) {
 	defer cancel()
 	for _, c := range completions {
 		cmd := exec.CommandContext(ctx, need.Program(t, "python3"), "-c", "import pty, sys; pty.spawn(sys.argv[1:])",
-			psql, plain(w.node.Postgres), "--no-psqlrc", "-At", "--pset=pager=off")
+			psql, plain(w.node), "--no-psqlrc", "-At", "--pset=pager=off")
 		cmd.Env = append(environment(), "LC_ALL=C.UTF-8", "TERM=dumb", "INPUTRC="+os.DevNull, "PSQL_HISTORY="+filepath.Join(t.TempDir(), "history"))
 		cmd.Stdin = strings.NewReader(c.keys + "\n\\q\n")
 		if r := exectest.Run(t, cmd); !strings.Contains(r.Out, c.want) {

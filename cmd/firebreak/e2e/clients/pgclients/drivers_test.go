@@ -120,7 +120,7 @@ func (w *world) run(t *testing.T, command []string) string {
 	cmd.Env = append(environment(),
 		"PYTHONPATH="+dir+"/python", "PYTHONUTF8=1", "NODE_PATH="+dir+"/node_modules", "CLASSPATH="+dir+"/postgresql.jar",
 		"NODE="+port(w.node), "ROUTER="+port(w.router), "TLS_ROUTER="+port(w.tlsRouter), "LIST_TABLES="+listTables,
-		"NODE_URL="+plain(w.node.Postgres), "ROUTER_URL="+plain(w.router.Postgres),
+		"NODE_URL="+plain(w.node), "ROUTER_URL="+plain(w.router),
 		"TOKEN_URL="+w.withToken(w.tlsRouter), "CERTIFICATE_URL="+w.withCertificate(w.tlsRouter, "tool"),
 		"TOKEN="+token, "CA="+w.file("ca.pem"), "CERT="+w.file("tool.pem"), "KEY="+w.file("tool.key"))
 	r := exectest.Run(t, cmd)

@@ -63,7 +63,7 @@ func start(t *testing.T) *world {
 	for _, n := range plan.Of(devfleet.Region) {
 		w.firebreak(t, "exec", "--socket", w.Socket(n), "REPLACE INTO pets VALUES ('cat', 4, 4.5), ('hen', 2, 2.25)")
 	}
-	for _, url := range []string{plain(w.router.Postgres), w.withToken(w.tlsRouter)} {
+	for _, url := range []string{plain(w.router), w.withToken(w.tlsRouter)} {
 		conn := connect(t, url)
 		harness.Await(t, "a router reaches all regions", func() error {
 			tag, err := conn.Exec(t.Context(), "SELECT name FROM pets")
@@ -98,10 +98,15 @@ func (w *world) firebreak(t *testing.T, args ...string) {
 }
 
 // plain returns the URL of a port without TLS.
-func plain(address string) string { return fleetURL(address) + "&sslmode=disable" }
+func plain(n devfleet.Node) string { return portURL(n) + "&sslmode=disable" }
 
-func fleetURL(address string) string {
-	return "postgres://me@" + address + "/fleet?" + optionsParameter("")
+// portURL lets each region answer by itself at a router.
+func portURL(n devfleet.Node) string {
+	database := "fleet"
+	if n.Role == devfleet.Router {
+		database = "regions"
+	}
+	return "postgres://me@" + n.Postgres + "/" + database + "?" + optionsParameter("")
 }
 
 // optionsParameter returns the parameter of a URL with our options and more. psql uses the last one.
@@ -111,7 +116,7 @@ func optionsParameter(more string) string {
 
 // verified returns the URL of a port with TLS, without credentials.
 func (w *world) verified(n devfleet.Node) string {
-	return fleetURL(n.Postgres) + "&sslmode=verify-full&sslrootcert=" + w.file("ca.pem")
+	return portURL(n) + "&sslmode=verify-full&sslrootcert=" + w.file("ca.pem")
 }
 
 func (w *world) withToken(n devfleet.Node) string { return w.verified(n) + "&password=" + token }

@@ -64,14 +64,13 @@ func (w *world) play(t *testing.T, d goDriver, phase string) string {
 		}
 	}
 
-	router := open(plain(w.router.Postgres))
+	router := open(plain(w.router))
 	if phase == "dead" {
 		show("dead", router, cats, 4)
-		show("set", router, "SET firebreak.partial = on")
-		show("partial", router, cats, 4)
+		show("partial", open(plain(w.router)+"&"+optionsParameter(" -c firebreak.partial=on")), cats, 4)
 		return out.String() + "warning:" + deadRegion(warnings.String()) + "\n"
 	}
-	node, big, data := open(plain(w.node.Postgres)), int64(1<<53+1), []byte("\x00\xff'")
+	node, big, data := open(plain(w.node)), int64(1<<53+1), []byte("\x00\xff'")
 	show("tables", router, listTables)
 	show("delete", node, "DELETE FROM things WHERE owner = $1", d.name)
 	fails("commit", node.write(ctx, true, insert, []any{d.name, "a", big, data, nil}, []any{d.name, "b", -1, []byte{}, `it's \ ü`}))

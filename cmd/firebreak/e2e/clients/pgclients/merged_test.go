@@ -58,7 +58,7 @@ func startMerged(t *testing.T) *mergedWorld {
 	harness.Check(t, err)
 	t.Cleanup(func() { harness.Check(t, w.Close()) })
 	w.router = w.Plan().Of(devfleet.Router)[0]
-	w.url = strings.Replace(plain(w.router.Postgres), "/fleet", "/merged", 1)
+	w.url = strings.Replace(plain(w.router), "/regions", "/merged", 1)
 	harness.Check(t, w.StartAll(t.Context()))
 	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool")
 	for _, n := range w.Plan().Of(devfleet.Region) {
@@ -109,8 +109,8 @@ func TestEveryInterfaceAnswersLikeOneDatabase(t *testing.T) {
 	t.Run("sql", func(t *testing.T) { w.overShell(t, script) })
 	w.check(t, program{"python", "python/sqlalchemy", []string{"python3", "testdata/merged.py"}}, pythonReadsMerged, w.url)
 	session{
-		"the notice leads to merged", plain(w.router.Postgres), "SELECT count(*) FROM vms;\n\\l\n\\c merged\nSELECT count(*) FROM vms;",
-		`^NOTICE: [^\n]*per region\nHINT: [^\n]*database merged.\nams\|62\n.*\nfleet\|.*\nmerged\|.*\n300\n$`,
+		"the two databases", plain(w.router), "SELECT count(*) FROM vms;\n\\l\n\\c merged\nSELECT count(*) FROM vms;",
+		`^ams\|62\n.*\nmerged\|.*\nregions\|.*\n300\n$`,
 	}.check(t)
 	session{"unknown region", w.url, "SELECT count(*) FROM vms WHERE region='idd'", `^WARNING: [^\n]*idd[^\n]* is not among the regions[^\n]*\n0\n$`}.check(t)
 	session{
@@ -149,7 +149,7 @@ func (w *mergedWorld) copyBinary(t *testing.T) {
 func (w *mergedWorld) withoutNRT(t *testing.T) {
 	const count = "SELECT count(*) FROM vms"
 	session{"error", w.url, count, `^ERROR:  58000: [^\n]*nrt`}.check(t)
-	session{"warning", w.url, "SET firebreak.partial = on;" + count, `^SET\nWARNING: [^\n]*nrt[^\n]*\nHINT: [^\n]*whole session[^\n]*\n206\n$`}.check(t)
+	session{"warning", w.url, "BEGIN; SET LOCAL firebreak.partial = on;" + count, `^BEGIN\nSET\nWARNING: [^\n]*nrt[^\n]*\n206\n$`}.check(t)
 	session{"other regions", w.url, count + " WHERE region IN ('ams', 'iad')", `^206\n$`}.check(t)
 	if r := w.command(t, "", "query", count); r.Code != exit.Partial || !strings.Contains(r.Out, "206") || !strings.Contains(r.Err, "nrt") {
 		t.Error(r)

@@ -57,7 +57,7 @@ func (w *world) poolerWhileDead(t *testing.T) {
 	const count, refused = "SELECT count(*) FROM pets", `^ERROR:  58000: [^\n]*syd`
 	url := w.startPooler(t)
 	refusal := exectest.Run(t, psql(t, url, "-c", count)).Err
-	hint := regexp.MustCompile(`run: (.*COMMIT)\. .*connection pool`).FindStringSubmatch(refusal)
+	hint := regexp.MustCompile(`run: (.*COMMIT)\.`).FindStringSubmatch(refusal)
 	if hint == nil {
 		t.Fatal(refusal)
 	}
@@ -66,9 +66,8 @@ func (w *world) poolerWhileDead(t *testing.T) {
 		{"the next client", url, count, refused},
 		{"in one query", url, `SET LOCAL firebreak.partial = on\;` + count, `syd.*\n4\n$`},
 		{"the client after that", url, count, refused},
-		{"for the session", url, "SET firebreak.partial = on", "^SET\n$"},
-		{"the heir of that setting is told", url, count, `^WARNING: [^\n]*syd[^\n]*\nHINT: [^\n]*RESET firebreak.partial[^\n]*\n4\n$`},
-		{"and can end it", url, "RESET firebreak.partial;" + count, `^RESET\nERROR:  58000`},
+		{"for the session", url, "SET firebreak.partial = on", "^ERROR:  0A000: [^\n]*SET LOCAL"},
+		{"the client after that attempt", url, count, refused},
 	} {
 		s.check(t)
 	}

@@ -53,7 +53,7 @@ func matches(t *testing.T, want, got string) {
 func (w *world) psqlWhileAlive(t *testing.T) {
 	const cats, threeCats = "SELECT name FROM pets WHERE legs = 4;", `ams\|cat\niad\|cat\nsyd\|cat\n$`
 	const write = "REPLACE INTO things (owner, id) VALUES ('psql', 'a');"
-	node, router := plain(w.node.Postgres), plain(w.router.Postgres)
+	node, router := plain(w.node), plain(w.router)
 	onlyIAD := router + "&" + optionsParameter(" -c firebreak.regions=iad")
 	for name, url := range map[string]string{"node": node, "router": router} {
 		session{name + " lists tables", url, `\dt`, `public\|fleet_machines\|table.*public\|things\|table`}.check(t)
@@ -68,10 +68,11 @@ func (w *world) psqlWhileAlive(t *testing.T) {
 	}
 	for _, s := range []session{
 		{"transaction", node, "BEGIN;" + write + "COMMIT; SELECT id FROM things WHERE owner = 'psql';", `^BEGIN\nINSERT 0 1\nCOMMIT\na\n$`},
-		{"reduce", router, "SET firebreak.reduce = 'SELECT count(*), min(region) FROM rows';" + cats, `^SET\n3\|ams\n$`},
+		{"reduce", router, "BEGIN; SET LOCAL firebreak.reduce = 'SELECT count(*), min(region) FROM rows';" + cats, `^BEGIN\nSET\n3\|ams\n$`},
 		{"regions as an option", onlyIAD, cats, `^iad\|cat\n$`},
+		{"another database", strings.Replace(router, "/regions", "/postgres", 1), cats, `FATAL.*"postgres" does not exist.*"merged".*"regions"`},
 		{"a router does not write", router, write, "^ERROR:  25006"},
-		{"a read-only port reads", plain(w.readOnly), write + cats, "^ERROR:  25006.*\ncat\n$"},
+		{"a read-only port reads", plain(devfleet.Node{Postgres: w.readOnly}), write + cats, "^ERROR:  25006.*\ncat\n$"},
 		{"token", w.withToken(w.tlsRouter), cats, "^" + threeCats},
 		{"token with channel binding", w.withToken(w.tlsRouter) + "&channel_binding=require", cats, "^" + threeCats},
 		{"token without channel binding", w.withToken(w.tlsRouter) + "&channel_binding=disable", cats, "^" + threeCats},
@@ -80,7 +81,7 @@ func (w *world) psqlWhileAlive(t *testing.T) {
 		{"an operator writes", w.withCertificate(w.tlsNode, "me"), write, "^INSERT 0 1\n$"},
 		{"a client does not write", w.withCertificate(w.tlsNode, "tool"), write, "^ERROR:  (25006|42501)"},
 		{"wrong token", w.withToken(w.tlsRouter) + "x", cats, "FATAL.*wrong password"},
-		{"no TLS", plain(w.tlsRouter.Postgres) + "&password=" + token, cats, "FATAL.*TLS"},
+		{"no TLS", plain(w.tlsRouter) + "&password=" + token, cats, "FATAL.*TLS"},
 	} {
 		s.check(t)
 	}
@@ -120,8 +121,8 @@ func (w *world) cpu(n devfleet.Node) time.Duration {
 
 func (w *world) psqlWhileDead(t *testing.T) {
 	const cats = "SELECT name FROM pets WHERE legs = 4;"
-	router := plain(w.router.Postgres)
+	router := plain(w.router)
 	session{"error", router, cats + "SELECT 'on';", `^ERROR:  58000: [^\n]*syd[^|]*\non\n$`}.check(t)
-	session{"warning", router, "SET firebreak.partial = on;" + cats, `^SET\nWARNING:  01000: [^\n]*syd.*\nams\|cat\niad\|cat\n$`}.check(t)
-	session{"other regions", router, "SET firebreak.regions = 'iad,ams';" + cats, `^SET\nNOTICE:  00000: [^\n]*'iad,ams'\nHINT: [^\n]*\nams\|cat\niad\|cat\n$`}.check(t)
+	session{"warning", router, "BEGIN; SET LOCAL firebreak.partial = on;" + cats, `^BEGIN\nSET\nWARNING:  01000: [^\n]*syd.*\nams\|cat\niad\|cat\n$`}.check(t)
+	session{"other regions", router, "BEGIN; SET LOCAL firebreak.regions = 'iad,ams';" + cats, `^BEGIN\nSET\nams\|cat\niad\|cat\n$`}.check(t)
 }

@@ -9,7 +9,6 @@ type Code string
 
 // The codes in use.
 const (
-	Notice              Code = "00000"
 	Warning             Code = "01000"
 	ProtocolViolation   Code = "08P01"
 	NotSupported        Code = "0A000"
@@ -32,7 +31,9 @@ const (
 	WrongPassword       Code = "28P01"
 	UnknownPortal       Code = "34000"
 	UnknownSavepoint    Code = "3B001"
+	UnknownDatabase     Code = "3D000"
 	RolledBack          Code = "40000"
+	ConcurrentChange    Code = "40001"
 	InvalidStatement    Code = "42000"
 	NotPermitted        Code = "42501"
 	SyntaxError         Code = "42601"

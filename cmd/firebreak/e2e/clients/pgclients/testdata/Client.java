@@ -65,7 +65,7 @@ public class Client {
         } catch (SQLException e) {
             System.out.println("dead: " + e.getSQLState() + region(e));
         }
-        router.createStatement().execute("SET firebreak.partial = on");
+        router.createStatement().execute("BEGIN; SET LOCAL firebreak.partial = on");
         show("partial", cats);
         System.out.println("warning:" + region(cats.getWarnings()));
     }
@@ -73,7 +73,7 @@ public class Client {
     static Connection connect(String port, String more) throws SQLException {
         Properties properties = new Properties();
         properties.setProperty("options", env.get("PGOPTIONS"));
-        return DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + env.get(port) + "/fleet?user=" + NAME + more, properties);
+        return DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + env.get(port) + (port.endsWith("ROUTER") ? "/regions" : "/fleet") + "?user=" + NAME + more, properties);
     }
 
     static PreparedStatement prepare(Connection c, String sql, Object... args) throws SQLException {

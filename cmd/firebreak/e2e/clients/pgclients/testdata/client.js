@@ -7,7 +7,7 @@ const CATS = 'SELECT name FROM pets WHERE legs = $1';
 const INSERT = 'INSERT INTO things (owner, id, n, data, note) VALUES ($1, $2, $3, $4, $5)';
 
 async function connect(port, more) {
-  const client = new Client({host: '127.0.0.1', port, database: 'fleet', user: name, ...more});
+  const client = new Client({host: '127.0.0.1', port, database: port === env.NODE ? 'fleet' : 'regions', user: name, ...more});
   clients.push(client);
   await client.connect();
   return client;
@@ -52,7 +52,7 @@ async function dead(router) {
   let warnings = '';
   router.on('notice', notice => warnings += notice.message);
   await fails('dead', router.query(CATS, [4]));
-  await router.query('SET firebreak.partial = on');
+  await router.query('BEGIN; SET LOCAL firebreak.partial = on');
   await show('partial', router, CATS, 4);
   console.log('warning:', ...region(warnings));
 }

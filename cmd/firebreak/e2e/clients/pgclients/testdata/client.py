@@ -79,7 +79,8 @@ router = Client(env["ROUTER_URL"])
 CATS = "SELECT name FROM pets WHERE legs = $1"
 if phase == "dead":
     fails("dead", router, lambda: router.query(CATS, 4))
-    router.query("SET firebreak.partial = on")
+    router.query("BEGIN")
+    router.query("SET LOCAL firebreak.partial = on")
     show("partial", router.query(CATS, 4))
     print("warning:", *re.findall("syd", "".join(router.warnings))[:1])
     sys.exit()
