@@ -46,6 +46,9 @@ type Config struct {
 
 	// Fallback is called if nothing else names a process, and no dev fleet runs. It may be nil.
 	Fallback func() Settings
+
+	// CheckCert says why the certificate in a file must not be used. It may be nil.
+	CheckCert func(path string) error
 }
 
 // Client asks the processes of one fleet. It holds no connection, and reads its certificate and the

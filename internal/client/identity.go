@@ -66,6 +66,11 @@ func (c *Client) identity() (*identity.Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.cfg.Cert != "" && c.cfg.CheckCert != nil {
+		if err := c.cfg.CheckCert(c.cfg.Cert); err != nil {
+			return nil, err
+		}
+	}
 	return LoadIdentity(identity.Files{Cert: c.cfg.Cert, Key: c.cfg.Key, CA: c.cfg.CA}, dev)
 }
 

@@ -2,11 +2,13 @@ package cli
 
 import (
 	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/join"
 )
 
 // processKinds is a set of kinds of processes that a command can ask.
@@ -85,6 +87,7 @@ func (e *env) findFleet(c *cobra.Command) (err error) {
 	if c.Flags().Lookup("dev") != nil {
 		isStatus := c.Name() == "status" && c.Parent() == c.Root() // other commands need an operator's certificate
 		e.target.Fallback = func() client.Settings { return ownProcess(installation.StateDir, isStatus) }
+		e.target.CheckCert = join.CheckNoCopy
 		e.client, err = client.New(e.target)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -36,6 +37,24 @@ func CheckOriginal(ctx context.Context, l installation.Layout, address string) e
 	for _, r := range joinedRoles(l) {
 		if err := r.Check(ctx, address); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// CheckNoCopy returns an error if the disk says that this host is a copy, so that a command there cannot
+// change the original's fleet by mistake. It looks at the package's directory, and at the one in which
+// init has put an operator's certificate.
+func CheckNoCopy(cert string) error {
+	for _, dir := range []string{"", filepath.Dir(filepath.Dir(cert))} {
+		l, err := installation.Open(dir)
+		if err != nil { // this user cannot read the package's files
+			continue
+		}
+		for _, r := range joinedRoles(l) {
+			if err := r.CheckRecord(); err != nil {
+				return fmt.Errorf("run this command on another host, because it would reach the original's fleet %s: %w", r.File.Shared().Fleet, err)
+			}
 		}
 	}
 	return nil

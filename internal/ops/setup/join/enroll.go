@@ -59,12 +59,14 @@ func (cfg Config) noteUngranted(f config.File) {
 	}
 }
 
-// noteCheckpoints warns if a node that has joined keeps other checkpoints than the given ones.
-func (cfg Config) noteCheckpoints(f config.File) {
+// checkCheckpoints refuses other checkpoints than those of a node that has joined. Its operator would
+// otherwise rely on backups that nobody writes.
+func (cfg Config) checkCheckpoints(f config.File) error {
 	if r, ok := f.(*config.Region); ok && cfg.Checkpoints != "" && cfg.Checkpoints != r.Checkpoint.Dir {
-		cfg.Note("warning: --checkpoints applies only to the first join: set checkpoint.dir in " +
-			cfg.Layout.ConfigFile(config.RoleRegion) + ", and restart the node")
+		return exit.Usagef("--checkpoints applies only to the first join: leave it out, or set checkpoint.dir in %s and restart the node",
+			cfg.Layout.ConfigFile(config.RoleRegion))
 	}
+	return nil
 }
 
 // checkCertificateOnly refuses that option for another role, and for an edge that serves a proxy. f is nil
@@ -93,8 +95,10 @@ func (cfg Config) enroll(ctx context.Context) (Enrolled, error) {
 		if refusal := roleIn(cfg.Layout, cfg.Token.Role, f).Check(ctx, cfg.Address); refusal != nil {
 			return cfg.enrollCopy(ctx, f, refusal)
 		}
+		if err := cfg.checkCheckpoints(f); err != nil {
+			return Enrolled{}, err
+		}
 		cfg.noteLifetime(f)
-		cfg.noteCheckpoints(f)
 		return cfg.enrollAgain(ctx, f)
 	}
 	f, err = cfg.enrollFirst(ctx)

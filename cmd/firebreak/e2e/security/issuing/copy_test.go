@@ -145,11 +145,35 @@ func TestACopyOfAnyRoleStopsLeavesAloneAndJoinsAsANewHost(t *testing.T) {
 	f.settled(10)
 }
 
+func TestACommandOnACopyOfTheFirstHostLeavesTheFleetAlone(t *testing.T) {
+	f := newFleet(t)
+	original := f.original(f.tokenFor("region"), "region", "w1")
+	original.Write(t, "operator/operator.pem", f.first.Read("operator/operator.pem"))
+	drain := func(d *disk) exectest.Result {
+		return d.Try(t, "drain", "region/iad", "--cert", d.Path("operator/operator.pem"))
+	}
+	r := drain(original.copyTo("copy", "second-machine"))
+	if r.Code != exit.Config || !strings.Contains(r.Err, "this host is a copy of w1") || !strings.Contains(r.Err, "fleet acme") {
+		t.Errorf("drain on the copy: %v", r)
+	}
+	if r := f.Operator.Run(t, "region", "list"); strings.Contains(r.Out, "drain") {
+		t.Errorf("the copy has drained the region: %v", r)
+	}
+	if r := drain(original); r.Code != 0 {
+		t.Errorf("drain on the original: %v", r)
+	}
+	if r := f.Operator.Run(t, "region", "list"); !strings.Contains(r.Out, "drain") {
+		t.Errorf("the original has not drained the region: %v", r)
+	}
+}
+
 func TestADiskThatHasMovedNeedsOneCommand(t *testing.T) {
 	f := newFleet(t)
 	token := f.tokenFor("region")
 	old := f.original(token, "region", "w1")
 	old.exits(0, "join", "--files")
+	old.exits(exit.Usage, "join", "--checkpoints", t.TempDir())
+	old.exits(0, "join", "--checkpoints", old.Path("checkpoints"))
 	f.publish(old.process, "m-1", "web", "192.0.2.1")
 	old.Stop(old.role)
 	old.Write(t, "tls/region.machine.json", `{"host_key": "one that a renewal has replaced", "machine_id": "another"}`)
