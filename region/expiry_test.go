@@ -46,7 +46,7 @@ func newSpotRegion(t *testing.T, limits expiry.Limits) *spotRegion {
 		t.Fatal(err)
 	}
 	f.Go(r.Run)
-	s.router = routerv1.NewRouterServiceClient(s.connect(r.Addresses().GRPC, identity.ID{Role: identity.Client, Name: "e1"}))
+	s.router = routerv1.NewRouterServiceClient(s.connect(r.Addresses().GRPC, identity.ID{Role: identity.Client, Name: "e1" + identity.ReaderSuffix}))
 	return s
 }
 

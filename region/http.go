@@ -1,13 +1,17 @@
 package region
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"net/http"
+	"regexp"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
 	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
+	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/api/corrosionapi"
@@ -37,10 +41,23 @@ func (n *Node) openHTTP(service *grpcapi.Server, actions *actionlog.Journal) (er
 		secure = n.cfg.Identity.Public()
 	}
 	n.servers.http, err = httpd.New(httpd.Config{
-		Name: "HTTP", Listen: n.cfg.HTTP, TLS: secure, Handler: withHTTPClient(mux), Secured: n.cfg.HTTPToken != "",
-		Logger: n.log, Metrics: n.cfg.Registry,
+		Name: "HTTP", Listen: n.cfg.HTTP, TLS: secure, Handler: withHTTPClient(httpapi.WithCheck(checkUser, mux)), Secured: n.cfg.HTTPToken != "",
+		Loopback: &accesstable.Loopback{File: cmp.Or(n.cfg.Socket, n.cfg.Data), Table: "http"},
+		Logger:   n.log, Metrics: n.cfg.Registry,
 	})
 	return err
+}
+
+// forEveryUser matches the paths that change nothing, and show none of the users' tables.
+var forEveryUser = regexp.MustCompile(`^/(|v1/health|api/v1/(openapi\.json|status|wait|machines|(machines|where)/[^/]+))$`)
+
+// checkUser lets any local user find machines. All else needs the rights of the socket.
+func checkUser(r *http.Request) error {
+	watchesApp := r.URL.Path == "/api/v1/watch" && r.URL.Query().Get("app") != "" // so it has no sql and no table
+	if watchesApp || forEveryUser.MatchString(r.URL.Path) {
+		return nil
+	}
+	return httpd.CheckUser(r)
 }
 
 // recordedAPI is the API as HTTP serves it. Of an operator's actions, HTTP offers only the drain.

@@ -10,7 +10,7 @@ func (n *Node) openPostgres() (err error) {
 	cfg := postgres.Config{
 		Name: "postgres_read_only", Port: n.cfg.PostgresReadOnly,
 		Reader:   postgres.Node{DB: n.db, Coverage: func() coverage.Part { return coverage.FromProto(n.readiness.Coverage()) }},
-		Identity: n.cfg.Identity, Release: n.cfg.Version, Dir: n.cfg.Data, Logger: n.log, Metrics: n.cfg.Registry,
+		Identity: n.cfg.Identity, Release: n.cfg.Version, Dir: n.cfg.Data, Socket: n.cfg.Socket, Logger: n.log, Metrics: n.cfg.Registry,
 	}
 	if cfg.Listen != "" {
 		if n.servers.postgresReadOnly, err = postgres.Open(cfg); err != nil {

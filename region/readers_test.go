@@ -30,7 +30,7 @@ func TestRoutersGetTwoReadersAndTheirLookupsNeedNone(t *testing.T) {
 	n := newCluster(t).start("a")
 	first := n.dial(identity.ID{Role: identity.Router, Name: "r1"})
 	second := n.dial(identity.ID{Role: identity.Router, Name: "r2"})
-	local := n.dial(identity.ID{Role: identity.Client, Name: "app"})
+	local := n.dial(identity.ID{Role: identity.Client, Name: "app" + identity.ReaderSuffix})
 	// The node ends each query after 5 s, so a stalled machine may need another round.
 	eventually(t, "two readers for routers, two for others, and an answer to a lookup", func() bool {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -45,7 +45,7 @@ func TestAStandbyTakesOverFromAnEvictedGateway(t *testing.T) {
 	c.ca = f.CA
 	global, _ := f.Global("g1")
 	address, _ := f.Router("r1", global.GRPC)
-	router := routerv1.NewRouterServiceClient(c.connect(address, identity.ID{Role: identity.Client, Name: "e1"}))
+	router := routerv1.NewRouterServiceClient(c.connect(address, identity.ID{Role: identity.Client, Name: "e1" + identity.ReaderSuffix}))
 	var globals atomic.Value
 	globals.Store([]string(nil))
 	start := func(name string) *node {

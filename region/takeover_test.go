@@ -28,7 +28,7 @@ func newStandbys(t *testing.T) *standbys {
 	c.ca = f.CA
 	global, _ := f.Global("g1")
 	address, _ := f.Router("r1", global.GRPC)
-	conn := c.connect(address, identity.ID{Role: identity.Client, Name: "e1"})
+	conn := c.connect(address, identity.ID{Role: identity.Client, Name: "e1" + identity.ReaderSuffix})
 	return &standbys{cluster: c, global: global.GRPC, router: routerv1.NewRouterServiceClient(conn)}
 }
 

@@ -87,7 +87,7 @@ func BenchmarkUnary(b *testing.B) {
 	w.global.report("iad", "web")
 	c, _, _ := w.router(b.TempDir(), w.global.addr)
 	ready(b, c, 1)
-	conn, err := rpc.Dial(w.regions["iad"].addr, w.source(identity.ID{Fleet: testFleet, Role: identity.Client, Name: "direct"}), identity.InRegion(testFleet, "iad", identity.Gateway))
+	conn, err := rpc.Dial(w.regions["iad"].addr, w.source(identity.ID{Fleet: testFleet, Role: identity.Client, Name: "direct" + identity.ReaderSuffix}), identity.InRegion(testFleet, "iad", identity.Gateway))
 	if err != nil {
 		b.Fatal(err)
 	}

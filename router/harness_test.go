@@ -67,6 +67,29 @@ func (w *world) source(id identity.ID) *identity.Source {
 	return w.ca.Source(id, w.host)
 }
 
+// edgeWithTables returns the certificate of an edge whose token lets it run SQL.
+func (w *world) edgeWithTables() *identity.Source {
+	w.t.Helper()
+	check := func(err error) {
+		if err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	id := identity.ID{Fleet: testFleet, Role: identity.Client, Name: "edge"}
+	issuer, err := w.ca.NewIssuer(time.Now())
+	check(err)
+	key, err := identity.NewKey()
+	check(err)
+	order := identity.Order{ID: id, Host: identity.KeyFingerprint(key.Public), Key: key.PublicKey(), TTL: time.Hour, ReadsTables: true}
+	chain, err := issuer.Issue(order, time.Now())
+	check(err)
+	files := w.ca.Files(id)
+	check(files.Switch(key, chain))
+	source, err := identity.Load(files)
+	check(err)
+	return source
+}
+
 // serve runs a server until the test ends or stop is called.
 func (w *world) serve(id identity.ID, addr string, register func(*grpc.Server), stop *func()) string {
 	w.t.Helper()
@@ -102,7 +125,7 @@ func (w *world) router(data string, globals ...string) (routerv1.RouterServiceCl
 		w.t.Fatal(err)
 	}
 	end := run(w.t, r.Run)
-	conn, err := rpc.Dial(r.Addresses().GRPC, w.source(identity.ID{Fleet: testFleet, Role: identity.Client, Name: "edge"}), identity.HasRole(testFleet, identity.Router))
+	conn, err := rpc.Dial(r.Addresses().GRPC, w.edgeWithTables(), identity.HasRole(testFleet, identity.Router))
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -1,10 +1,13 @@
 package router
 
 import (
+	"cmp"
 	"crypto/tls"
+	"errors"
 	"net/http"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -18,7 +21,7 @@ func (r *Router) openHTTP(api, page http.Handler) (err error) {
 		return nil
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/api/v1/", httpapi.WithToken(r.cfg.HTTPToken, api))
+	mux.Handle("/api/v1/", httpapi.WithToken(r.cfg.HTTPToken, httpapi.WithCheck(checkCaller, api)))
 	mux.Handle("/", page)
 	var secure *tls.Config
 	if r.cfg.HTTPS {
@@ -26,21 +29,22 @@ func (r *Router) openHTTP(api, page http.Handler) (err error) {
 	}
 	r.http, err = httpd.New(httpd.Config{
 		Name: "HTTP", Listen: r.cfg.HTTP, TLS: secure, Handler: web.UnderAnyPath(mux), Secured: r.cfg.HTTPToken != "",
-		Logger: r.cfg.Logger, Metrics: registerer(r.cfg.Registry),
+		Loopback: &accesstable.Loopback{File: r.cfg.Data, Table: "http"},
+		Logger:   r.cfg.Logger, Metrics: registerer(r.cfg.Registry),
 	})
 	return err
 }
 
-// refuseGlobalNodes keeps global nodes from the HTTP API. They may connect to a router, but may not
-// read the regions' rows.
-func refuseGlobalNodes(api http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if caller, _ := rpc.PeerID(r.Context()); caller.Role == identity.Global {
-			http.Error(w, "a global node's certificate may not use the HTTP API of a router", http.StatusForbidden)
-			return
-		}
-		api.ServeHTTP(w, r)
-	})
+// checkCaller keeps global nodes from the HTTP API. They may connect to a router, but may not read the
+// regions' rows. It also keeps SQL from callers who may not read users' tables.
+func checkCaller(r *http.Request) error {
+	if caller, _ := rpc.PeerID(r.Context()); caller.Role == identity.Global {
+		return errors.New("a global node's certificate may not use the HTTP API of a router")
+	}
+	if r.URL.Path != "/api/v1/query" {
+		return nil
+	}
+	return cmp.Or(httpd.CheckUser(r), accesstable.CheckTables(rpc.PeerCertificate(r.Context())))
 }
 
 // openPostgres opens the PostgreSQL port, if it is configured.

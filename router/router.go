@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
 	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
+	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/serve/relay"
@@ -144,7 +145,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		return nil, err
 	}
 	known := http.NewServeMux() // for callers with a client certificate
-	known.Handle("/api/v1/", refuseGlobalNodes(api))
+	known.Handle("/api/v1/", httpapi.WithCheck(checkCaller, api))
 	known.Handle("/", adminport.Public(r.AdminConfig()))
 	r.relay = relay.NewServer(relay.Config{Identity: cfg.Identity, Network: cfg.Network, Globals: cfg.globals, Find: r.monitor.FindProcess})
 	r.server = rpc.NewServer(rpc.ServerConfig{

@@ -37,6 +37,9 @@ func another(t *issuerv1.Token) string {
 	if t.GetShortLived() {
 		flags = append(flags, "--short-lived")
 	}
+	if t.GetReadsTables() {
+		flags = append(flags, "--read-tables")
+	}
 	return "create a new token with: " + tokenCommand(t.GetRole(), t.GetRegion(), flags...)
 }
 
@@ -180,7 +183,8 @@ func (s *Issuer) enroll(
 	if err != nil {
 		return err
 	}
-	pem, expires, err := s.issue(id, m.Host, homeAtJoin(t, in), in.GetPublicKey(), in.GetAddresses(), grant.GetDnsNames())
+	order := identity.Order{ID: id, Host: m.Host, Hosts: grant.GetDnsNames(), Home: homeAtJoin(t, in), ReadsTables: t.GetReadsTables()}
+	pem, expires, err := s.issue(order, in.GetPublicKey(), in.GetAddresses())
 	if err != nil {
 		return err
 	}

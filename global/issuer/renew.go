@@ -36,7 +36,8 @@ func (s *Issuer) Renew(ctx context.Context, in *issuerv1.RenewRequest) (*issuerv
 	if !certified.Certified && in.GetHome() != "" { // the edge chooses once; only a token changes its home later
 		certified = identity.Home{Certified: true, Region: in.GetHome()}
 	}
-	pem, expires, err := s.issue(id, m.Host, certified, in.GetPublicKey(), in.GetAddresses(), s.namesOf(m))
+	order := identity.Order{ID: id, Host: m.Host, Hosts: s.namesOf(m), Home: certified, ReadsTables: identity.ReadsTables(m.presented)}
+	pem, expires, err := s.issue(order, in.GetPublicKey(), in.GetAddresses())
 	if err != nil {
 		return nil, err
 	}
@@ -44,25 +45,25 @@ func (s *Issuer) Renew(ctx context.Context, in *issuerv1.RenewRequest) (*issuerv
 	return &issuerv1.RenewResponse{Certificate: pem}, nil
 }
 
-// issue returns a certificate in PEM, and its end. The certificate has the IP addresses of at, and
-// no DNS names but the granted ones. Its error is a gRPC status.
-func (s *Issuer) issue(
-	id identity.ID, host string, certified identity.Home, publicKey []byte, at *issuerv1.Addresses, granted []string,
-) ([]byte, time.Time, error) {
+// issue completes an order, and returns its certificate in PEM, and its end. The certificate has the
+// IP addresses of at, and no DNS names but those of the order. Its error is a gRPC status.
+func (s *Issuer) issue(o identity.Order, publicKey []byte, at *issuerv1.Addresses) ([]byte, time.Time, error) {
 	key, err := identity.ParsePublicKey(publicKey)
-	hosts, errHosts := hostsOf(id, at)
-	if err := errors.Join(err, errHosts, home.Check(certified.Region)); err != nil {
+	hosts, errHosts := hostsOf(o.ID, at)
+	if err := errors.Join(err, errHosts, home.Check(o.Home.Region)); err != nil {
 		return nil, time.Time{}, status.Error(codes.InvalidArgument, err.Error())
 	}
 	a := s.registry.currentAuthority()
 	if a.key == nil {
 		return nil, time.Time{}, errNoKey
 	}
-	if id.Role != identity.Client || id.IsReader() { // only an edge has a home
-		certified = identity.Home{}
+	if o.ID.Role != identity.Client || o.ID.IsReader() { // only an edge has a home
+		o.Home = identity.Home{}
 	}
-	hosts = append(slices.DeleteFunc(hosts, identity.IsDNSName), granted...)
-	chain, err := a.key.Issue(identity.Order{ID: id, Host: host, Key: key, Hosts: hosts, Home: certified, TTL: a.ttl}, s.cfg.Now())
+	o.Hosts = append(slices.DeleteFunc(hosts, identity.IsDNSName), o.Hosts...)
+	o.Key = key
+	o.TTL = a.ttl
+	chain, err := a.key.Issue(o, s.cfg.Now())
 	if err != nil {
 		return nil, time.Time{}, status.Error(codes.Internal, err.Error())
 	}

@@ -60,7 +60,7 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 	t := token.Token{
 		Fleet: s.fleet(), Role: config.Role(in.GetRole()), Region: in.GetRegion(), Home: in.GetHome(), Name: in.GetName(),
 		Globals: s.ownFirst(globals)[:min(len(globals), token.MaxGlobals)], Pins: s.pins(a), Secret: token.NewSecret(),
-		ShortLived: in.GetShortLived(),
+		ShortLived: in.GetShortLived(), ReadsTables: in.GetReadsTables(),
 	}
 	names, err := identity.CleanDNSNames(in.GetDnsNames())
 	if err := cmp.Or(err, t.Check()); err != nil {
@@ -82,7 +82,7 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 	info := &issuerv1.Token{
 		Id: t.Secret.ID(), Role: in.GetRole(), Region: t.Region, Name: t.Name, MaxUses: in.GetMaxUses(), Globals: t.Globals,
 		CreatedUnixMs: now, ExpiresUnixMs: now + in.GetTtlMs(), CreatedBy: operator.ID.Name, Authority: a.issuing,
-		ShortLived: t.ShortLived, DnsNames: names, Home: t.Home,
+		ShortLived: t.ShortLived, DnsNames: names, Home: t.Home, ReadsTables: t.ReadsTables,
 	}
 	if err := s.put(ctx, newRow(kindToken, t.Secret.Hash(), info)); err != nil {
 		return nil, err

@@ -13,6 +13,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
+	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
@@ -82,6 +84,7 @@ func (s *Server) Serve(stream Stream) error {
 		ses.bundles = watchbundle.NewRegionWriter(stream.Send)
 		ses.send = ses.bundles.Add
 	}
+	ses.tablesDenied = accesstable.CheckTables(rpc.PeerCertificate(ctx))
 	ses.wantsPositions = first.GetHello().GetWorkerPositions()
 	if strings.HasPrefix(first.GetHello().GetClient(), routerPrefix) {
 		ses.pacer = newPacer()
@@ -135,7 +138,8 @@ type session struct {
 	routedDue <-chan time.Time    // asks to send the changes of routed apps
 	status    *regionv1.WatchStatus
 
-	wantsPositions bool // see WatchHello.worker_positions
+	wantsPositions bool  // see WatchHello.worker_positions
+	tablesDenied   error // why the client may not watch users' tables; nil if it may
 }
 
 // interest is the state of one interest of a session. It is in the backlog, in

@@ -3,6 +3,7 @@ package watch
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -40,6 +41,9 @@ func (s *session) checkTarget(req *regionv1.WatchInterest) (Target, error) {
 
 // checkTable validates the name of a table and, if key is not nil, the key of a row.
 func (s *session) checkTable(name string, key []*clusterv1.Value) (Target, error) {
+	if s.tablesDenied != nil && !strings.HasPrefix(name, "fleet_") {
+		return Target{}, s.tablesDenied
+	}
 	var names []string
 	for _, t := range s.Reader.Store.Tables() {
 		if names = append(names, t.Name); t.Name != name {

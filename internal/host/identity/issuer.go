@@ -33,6 +33,17 @@ func IsIssued(c *x509.Certificate) bool {
 	return slices.Contains(c.Issuer.OrganizationalUnit, issuerUnit)
 }
 
+// tablesUnit in the subject of a client's certificate lets it read users' tables.
+const tablesUnit = "reads tables"
+
+// ReadsTables reports whether a certificate was ordered with Order.ReadsTables.
+func ReadsTables(c *x509.Certificate) bool {
+	return slices.Contains(c.Subject.OrganizationalUnit, tablesUnit)
+}
+
+// ReadsTables reports the same for the certificate in use.
+func (s *Source) ReadsTables() bool { return ReadsTables(s.current.Load().leaf) }
+
 // Issuer is the issuing key of a fleet, with a certificate from the Authority. It certifies
 // processes. Peers refuse an operator's certificate from it. Safe for concurrent use.
 type Issuer struct{ signer Authority }
@@ -105,6 +116,8 @@ type Order struct {
 	Hosts []string // DNS names or IP addresses at which ordinary TLS clients connect
 	Home  Home     // of an edge
 	TTL   time.Duration
+
+	ReadsTables bool // the edge may read users' tables
 }
 
 // Issue returns a certificate that is valid from a little before now, followed by the issuer's own.
@@ -122,6 +135,9 @@ func (i *Issuer) Issue(o Order, now time.Time) ([]*x509.Certificate, error) {
 	}
 	template.Subject.SerialNumber = o.Host
 	template.Subject.Locality = o.Home.locality()
+	if o.ReadsTables {
+		template.Subject.OrganizationalUnit = []string{tablesUnit}
+	}
 	// A host chooses its own name, and libpq takes the common name for a DNS name if there is no other.
 	template.Subject.CommonName = o.ID.Role.String() + " " + o.ID.Name
 	cert, err := i.signer.certify(template, o.Key)

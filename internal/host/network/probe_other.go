@@ -3,6 +3,7 @@
 package network
 
 import (
+	"errors"
 	"net/netip"
 	"syscall"
 )
@@ -10,5 +11,5 @@ import (
 // delayAck does nothing, so programs see the connections.
 func delayAck(_, _ string, _ syscall.RawConn) error { return nil }
 
-// Listener returns 0, because only Linux names a port's listener.
-func Listener(netip.AddrPort) uint64 { return 0 }
+// findSocket fails, because only Linux has sock_diag.
+func findSocket(_, _ netip.AddrPort) (socket, error) { return socket{}, errors.ErrUnsupported }

@@ -105,6 +105,14 @@ call that this table does not allow fails with PERMISSION_DENIED.
 	b.WriteString("\nTwo further rules keep one process from acting for another:\n\n" +
 		"- Revoke, Forget and EvictWorker name a process. Operators and `local` may name any process. Every other caller must name itself.\n" +
 		"- A gateway may report for its own region, and for no other.\n")
+	b.WriteString("\n## Who may read your tables\n\n" +
+		"A proxy needs machines, and none of your tables. So a client may read them only if its certificate says so:\n\n" +
+		"| client | how it gets the right |\n|---|---|\n" +
+		"| an edge | It joins, or joins again, with a token from `firebreak token create --role edge --read-tables`. Renewal keeps the right. |\n" +
+		"| a colleague | [An invitation](../guides/access.md) includes it. |\n" +
+		"| a tool | Its name ends in `" + identity.ReaderSuffix + "`, as after `firebreak tls issue --role client --name tool--reader`. |\n\n" +
+		"Any other client runs no SQL at all. It is refused " + strings.Join(accesstable.TableMethods, ", ") + ", a Watch of one of your tables,\n" +
+		"`/api/v1/query` and the PostgreSQL port. At a port without certificates, [the user or a token](http.md#who-may-call) decides.\n")
 	return b.String()
 }
 

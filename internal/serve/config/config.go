@@ -132,7 +132,7 @@ type Checkpoint struct {
 type HTTP struct {
 	Listen    string `toml:"listen" doc:"host:port of the HTTP API; must be loopback unless 'tls' is true; empty disables it"`
 	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs 'token_file'"`
-	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call the API"`
+	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, writes and SQL need root or the group of the socket (at a router, of the data directory)"`
 	Endpoint  string `toml:"endpoint_name" doc:"if set, reject /v1 requests with a different x-corrosion-requested-endpoint-name header"`
 }
 
@@ -161,7 +161,7 @@ type Router struct {
 type Page struct {
 	Listen    string `toml:"listen" doc:"host:port of the HTTP API; must be loopback unless 'tls' is true; empty disables it"`
 	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs 'token_file'"`
-	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call the API"`
+	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, writes and SQL need root or the group of the socket (at a router, of the data directory)"`
 }
 
 // File is the configuration of one role.

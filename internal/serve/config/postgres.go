@@ -6,7 +6,7 @@ import "fmt"
 type Postgres struct {
 	Listen    string `toml:"listen" doc:"host:port for PostgreSQL clients (read-only on routers); must be loopback unless 'tls' is true; empty disables it"`
 	TLS       bool   `toml:"tls" doc:"require TLS; clients present a fleet certificate or the password in 'token_file'"`
-	TokenFile string `toml:"token_file" doc:"file with the password; if empty, any local process may connect, but with 'tls' only clients with a fleet certificate"`
+	TokenFile string `toml:"token_file" doc:"file with the password; if empty, clients need the same user as for http.token_file, or with 'tls' a fleet certificate"`
 }
 
 // ReadOnlyPostgres configures a region node's second PostgreSQL port. It differs from

@@ -61,3 +61,14 @@ func UnaryPost[Req any, P interface {
 		Unary[Req, P, Res](readBody, call)(w, r)
 	}
 }
+
+// WithCheck answers 403 to the requests for which check returns an error.
+func WithCheck(check func(*http.Request) error, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := check(r); err != nil {
+			Fail(w, Refusal(http.StatusForbidden, err.Error()))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

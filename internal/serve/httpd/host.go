@@ -18,18 +18,11 @@ func localHostOnly(next http.Handler) http.Handler {
 		if name, _, err := net.SplitHostPort(host); err == nil {
 			host = name
 		}
-		if host != "" && CheckLoopback(net.JoinHostPort(trimBrackets(host), "0")) != nil {
+		if host != "" && CheckLoopback(net.JoinHostPort(strings.ToLower(strings.Trim(host, "[]")), "0")) != nil {
 			http.Error(w, fmt.Sprintf("this listener requires no token, so it accepts only 127.0.0.1, [::1] and localhost as Host, not %q: "+
 				"if you use a proxy, make it send one of these as the Host header. With http.token_file set, http.listen accepts any Host", r.Host), http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-func trimBrackets(host string) string {
-	if len(host) > 1 && host[0] == '[' && host[len(host)-1] == ']' {
-		host = host[1 : len(host)-1]
-	}
-	return strings.ToLower(host)
 }

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
 )
 
 // Limits of the server and its connections.
@@ -51,6 +53,7 @@ type Config struct {
 	Bodies   int                   // limit for request bodies in memory, in bytes; zero means 256 MiB; beyond it, reading a large body fails with ErrBodies
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
 
+	Loopback  *accesstable.Loopback          // decides CheckUser, unless the server is Secured; may be nil
 	ConnState func(net.Conn, http.ConnState) // as in http.Server; may be nil
 }
 
@@ -102,7 +105,7 @@ func newServer(cfg Config, lis net.Listener) *Server {
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		ConnState:         cfg.ConnState,
-		ConnContext:       withConn,
+		ConnContext:       cfg.connContext,
 		MaxHeaderBytes:    maxHeader,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}}

@@ -13,7 +13,13 @@ func Unbuffered(w http.ResponseWriter) { w.Header().Set("X-Accel-Buffering", "no
 
 type connKey struct{}
 
-func withConn(ctx context.Context, c net.Conn) context.Context {
+type userKey struct{}
+
+// connContext runs in the loop that accepts connections.
+func (cfg Config) connContext(ctx context.Context, c net.Conn) context.Context {
+	if cfg.Loopback != nil && !cfg.Secured {
+		ctx = context.WithValue(ctx, userKey{}, cfg.Loopback.Accepted(c))
+	}
 	return context.WithValue(ctx, connKey{}, c)
 }
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"path"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,7 @@ const LocalName = "local"
 type caller struct {
 	id    identity.ID
 	local bool
+	cert  *x509.Certificate // nil on the unix socket
 }
 
 type callerKey struct{}
@@ -37,14 +40,10 @@ func PeerID(ctx context.Context) (identity.ID, bool) {
 	return c.id, ok
 }
 
-// PeerCertificate returns the certificate of a gRPC caller; nil on the unix socket.
+// PeerCertificate returns the certificate of a caller; nil on the unix socket.
 func PeerCertificate(ctx context.Context) *x509.Certificate {
-	if p, ok := peer.FromContext(ctx); ok {
-		if info, ok := p.AuthInfo.(identityInfo); ok {
-			return info.State.PeerCertificates[0]
-		}
-	}
-	return nil
+	c, _ := ctx.Value(callerKey{}).(caller)
+	return c.cert
 }
 
 // IsLocal reports whether a call came over the unix socket.
@@ -72,12 +71,18 @@ func (g *gate) admit(ctx context.Context, method string) (context.Context, error
 		g.log.Warn("refused a gRPC call that the caller's role may not make", "peer", c.id.String(), "role", accesstable.RoleName(role), "method", method)
 		return nil, status.Errorf(codes.PermissionDenied, "role %s may not call %s", accesstable.RoleName(role), method)
 	}
+	if slices.Contains(accesstable.TableMethods, path.Base(method)) {
+		if err := accesstable.CheckTables(c.cert); err != nil {
+			g.metrics.denied.Inc()
+			return nil, status.Error(codes.PermissionDenied, err.Error())
+		}
+	}
 	return context.WithValue(ctx, callerKey{}, c), nil
 }
 
 func (g *gate) caller(ctx context.Context) (caller, error) {
 	if g.local {
-		return caller{identity.ID{Fleet: g.fleet, Role: identity.Client, Name: LocalName}, true}, nil
+		return caller{id: identity.ID{Fleet: g.fleet, Role: identity.Client, Name: LocalName}, local: true}, nil
 	}
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -87,7 +92,7 @@ func (g *gate) caller(ctx context.Context) (caller, error) {
 	if !ok {
 		return caller{}, errors.New("the peer has no certificate")
 	}
-	return caller{id: info.id}, nil
+	return caller{id: info.id, cert: info.State.PeerCertificates[0]}, nil
 }
 
 func (g *gate) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (resp any, err error) {

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/credentials"
-
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
 // http1 is the ALPN protocol of callers that use HTTP/1.1 on the gRPC port:
@@ -36,7 +34,7 @@ func newWeb(handler http.Handler) *web {
 	w.srv = &http.Server{
 		Handler: handler, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaders,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, callerKey{}, caller{id: c.(*webConn).id})
+			return context.WithValue(ctx, callerKey{}, c.(*webConn).caller)
 		},
 		ConnState: func(c net.Conn, state http.ConnState) {
 			if state == http.StateHijacked { // its handler has its own limit
@@ -51,7 +49,7 @@ func newWeb(handler http.Handler) *web {
 type webConn struct {
 	net.Conn
 	w        *web
-	id       identity.ID
+	caller   caller
 	released atomic.Bool
 }
 
@@ -69,14 +67,14 @@ func (c *webConn) Close() error {
 
 // serveConn serves a connection after its handshake. Its error tells gRPC to
 // leave the connection alone.
-func (w *web) serveConn(conn net.Conn, id identity.ID) error {
+func (w *web) serveConn(conn net.Conn, from caller) error {
 	_ = conn.SetDeadline(time.Time{}) // remove the deadline of the handshake; fails only if the connection is closed
 	if w.open.Add(1) > maxWeb {
 		w.open.Add(-1)
 		conn.Close()
 		return credentials.ErrConnDispatched
 	}
-	c := &webConn{Conn: conn, w: w, id: id}
+	c := &webConn{Conn: conn, w: w, caller: from}
 	select {
 	case w.conns <- c:
 	case <-w.over:

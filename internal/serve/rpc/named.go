@@ -70,7 +70,7 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		known = endAt(known, raw, state.PeerCertificates[0].NotAfter)
 	}
 	if state.NegotiatedProtocol != "h2" {
-		return nil, nil, c.web.serveConn(known, id)
+		return nil, nil, c.web.serveConn(known, caller{id: id, cert: state.PeerCertificates[0]})
 	}
 	secure := credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}
 	return known, identityInfo{credentials.TLSInfo{State: state, CommonAuthInfo: secure}, id}, nil

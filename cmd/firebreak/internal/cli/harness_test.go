@@ -66,7 +66,11 @@ func (f *fleet) write(name string, data []byte) string {
 
 // as returns the flags for a certificate with the given role.
 func (f *fleet) as(role identity.Role) []string {
-	files := f.Files(identity.ID{Fleet: "acme", Role: role, Name: "me"})
+	id := identity.ID{Fleet: "acme", Role: role, Name: "me"}
+	if role == identity.Client {
+		id.Name += identity.ReaderSuffix
+	}
+	files := f.Files(id)
 	return []string{"--cert", files.Cert, "--key", files.Key, "--ca", files.CA}
 }
 

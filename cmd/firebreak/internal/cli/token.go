@@ -94,6 +94,7 @@ replace.`,
 	f.Uint32Var(&uses, "uses", 0,
 		"how many hosts may join; 0 for no limit (default: no limit; 1 for a router or global node)")
 	f.BoolVar(&order.ShortLived, "short-lived", false, "hosts get a suffix to their names, and expire when they are gone")
+	f.BoolVar(&order.ReadsTables, "read-tables", false, "edges may also run SQL, and read your tables")
 	f.StringSliceVar(&order.DNSNames, "dns-name", nil, "DNS `NAME` for the certificate of each host, such as sql.example.net or *.example.net (repeatable)")
 	f.StringVar(&order.Replace, "replace", "", "revoke the host of this name, and admit one host under that name")
 	f.BoolVar(&order.Force, "force", false,
@@ -191,6 +192,9 @@ func tokenListCommand(e *env) *cobra.Command {
 				if t.ShortLived {
 					what += " (short-lived)"
 				}
+				if t.ReadsTables {
+					what += " (reads tables)"
+				}
 				rows = append(rows, []string{t.ID, what, cmp.Or(t.Name, "any"), t.State, uses, utc(t.Expires), t.CreatedBy})
 			}
 			defer noteStranded(&e.printer, stranded)
@@ -215,6 +219,7 @@ home | the home region of edges that join with the token; absent for none
 name | the only host name that may join with the token; empty for any
 dns_names | DNS names that each host gets in its certificate; absent for none
 short_lived | true if the token is for short-lived hosts
+reads_tables | true if its edges may run SQL, and read your tables; else absent
 stranded | true if the token is active, but has the address of none of the fleet's global nodes
 state | active, expired, used or revoked
 max_uses | how many hosts may join with the token; 0 for no limit

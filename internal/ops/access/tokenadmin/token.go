@@ -34,7 +34,8 @@ type Token struct {
 	Expires   int64  `json:"expires_unix_ms"`
 	CreatedBy string `json:"created_by"`
 
-	ShortLived bool `json:"short_lived"` // it admits short-lived hosts
+	ShortLived  bool `json:"short_lived"`            // it admits short-lived hosts
+	ReadsTables bool `json:"reads_tables,omitempty"` // its edges may read users' tables
 
 	DNSNames []string `json:"dns_names,omitempty"` // granted to each host
 }
@@ -49,6 +50,7 @@ func tokenOf(t *issuerpb.Token) Token {
 		ID: t.GetId(), Role: t.GetRole(), Region: t.GetRegion(), Home: t.GetHome(), Name: t.GetName(), State: t.GetState(),
 		Uses: t.GetUses(), MaxUses: t.GetMaxUses(), ShortLived: t.GetShortLived(), Stranded: t.GetStranded(),
 		Created: t.GetCreatedUnixMs(), Expires: t.GetExpiresUnixMs(), CreatedBy: t.GetCreatedBy(), DNSNames: t.GetDnsNames(),
+		ReadsTables: t.GetReadsTables(),
 	}
 	if name, ok := strings.CutSuffix(out.Name, identity.ReaderSuffix); ok && out.Role == string(config.RoleEdge) {
 		out.Role = RoleReader
@@ -68,7 +70,8 @@ type Order struct {
 	Replace string        // a name whose holders are revoked; only that name may join, once
 	Force   bool          // replace even a running host, an edge of another home, or the last gateway, router or global node
 
-	ShortLived bool // for the roles region and edge, without Replace
+	ShortLived  bool // for the roles region and edge, without Replace
+	ReadsTables bool // for the role edge only
 
 	DNSNames []string // granted to each host; with Replace, none means those of the replaced host
 
@@ -94,7 +97,7 @@ func (o Order) request() *issuerpb.CreateTokenRequest {
 	}
 	return &issuerpb.CreateTokenRequest{
 		Role: string(o.Role), Region: o.Region, Name: cmp.Or(o.Replace, o.Name), TtlMs: max(1, ttl.Milliseconds()), MaxUses: uses,
-		ShortLived: o.ShortLived, DnsNames: o.DNSNames, Home: o.Home,
+		ShortLived: o.ShortLived, DnsNames: o.DNSNames, Home: o.Home, ReadsTables: o.ReadsTables,
 	}
 }
 
@@ -121,6 +124,9 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 	kind := token.Token{Fleet: operator.ID().Fleet, Role: o.Role, Region: o.Region, Name: o.Replace, ShortLived: o.ShortLived}
 	if err := cmp.Or(kind.Identity("any").Check(), home.Check(o.Home), kind.CheckShortLived()); err != nil {
 		return out, exit.With(exit.Usage, err)
+	}
+	if o.ReadsTables && o.Role != config.RoleEdge {
+		return out, exit.Usagef("--read-tables needs --role edge")
 	}
 	if _, err := identity.CleanDNSNames(o.DNSNames); err != nil {
 		return out, exit.Usagef("--dns-name: %v", err)

@@ -90,6 +90,8 @@ func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 		return "this host's certificate was not issued by a global node"
 	case source.Home().Check(home) != nil:
 		return "this host's certificate is not for the home " + home
+	case cfg.Token.ReadsTables && !source.ReadsTables():
+		return "this host's certificate may not read users' tables"
 	case cfg.NewAuthority && !slices.Contains(cfg.Token.Pins, source.Facts("").GetAuthority()):
 		return "this host's certificate is from another CA than the token"
 	case source.CheckAuthority() != nil:

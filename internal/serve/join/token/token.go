@@ -43,8 +43,12 @@ type Token struct {
 	Pins    []string // fingerprints of authorities; a global node must have its certificate from one
 	Secret  Secret
 
-	ShortLived bool // hosts join under a name from fleet.ShortLivedName
+	ShortLived  bool // hosts join under a name from fleet.ShortLivedName
+	ReadsTables bool // for the role edge only: hosts may read users' tables
 }
+
+// withTables follows the role in the text of a token with ReadsTables.
+const withTables = "+tables"
 
 // anyShortLived stands for the name in the text of a token for short-lived hosts. It is not a valid
 // name, so no other token has it.
@@ -139,6 +143,9 @@ func (t Token) Text() string {
 	if t.ShortLived {
 		t.Name = anyShortLived
 	}
+	if t.ReadsTables {
+		t.Role += withTables
+	}
 	words := append([]string{t.Fleet, string(t.Role), cmp.Or(t.Region, t.Home), t.Name}, t.Globals...)
 	b = append(b, strings.Join(words, " ")...)
 	return Prefix + Encode(b)
@@ -204,6 +211,7 @@ func decode(b []byte) (t Token, err error) {
 	if len(words) < 5 {
 		return Token{}, errDamaged
 	}
+	words[1], t.ReadsTables = strings.CutSuffix(words[1], withTables)
 	t.Fleet, t.Role, t.Region, t.Name, t.Globals = words[0], config.Role(words[1]), words[2], words[3], words[4:]
 	if t.Role == config.RoleEdge {
 		t.Home = t.Region

@@ -127,7 +127,7 @@ func TestSessionCannotOutliveItsCertificate(t *testing.T) {
 	for _, role := range []identity.Role{identity.Operator, identity.Client} {
 		synctest.Test(t, func(t *testing.T) {
 			m := serveInMemory(t)
-			forAnHour := m.ca.Files(identity.ID{Role: role, Name: "ann"})
+			forAnHour := m.ca.Files(identity.ID{Role: role, Name: "ann" + identity.ReaderSuffix})
 			conn, err := m.logIn(m.listener, "sslcert="+forAnHour.Cert+"&sslkey="+forAnHour.Key)
 			if err != nil {
 				t.Fatal(err)

@@ -20,11 +20,11 @@
 //
 // # Login
 //
-// User names are ignored. A port without TLS listens only on loopback. A client with a
-// certificate of the fleet has the rights of its role, so only an operator writes. Its sessions end
-// when the certificate expires or is revoked. Other clients prove that they know the password with
-// SCRAM-SHA-256, which they may bind to the server's certificate. Failed logins are logged.
-// The password allows everything that its port allows, and is read once, when the process starts.
+// User names are ignored. A port without TLS listens only on loopback. Without a password, it admits
+// those whom the node's socket admits. A client with a certificate of the fleet has the rights of its role,
+// so only an operator writes. Its sessions end when the certificate expires or is revoked. Other clients
+// prove that they know the password with SCRAM-SHA-256, which they may bind to the server's certificate.
+// Failed logins are logged. The password allows everything that its port allows, and is read once, when the process starts.
 //
 // # On a router
 //
@@ -141,7 +141,7 @@ const (
 type Port struct {
 	Listen string // host:port, of loopback unless TLS is set; empty means none
 	TLS    bool   // require TLS, with the certificate of the process; clients may show one of the fleet
-	Token  string // password of clients without a certificate. If empty, a port with TLS refuses them, and one without admits them
+	Token  string // password of clients without a certificate. If empty, a port with TLS refuses them, and one without admits the users of Socket
 }
 
 // Config configures a Server.
@@ -151,6 +151,7 @@ type Config struct {
 	Identity *identity.Source // required with TLS
 	Release  string           // version of the program
 	Dir      string           // for the files of large results
+	Socket   string           // of the node; may be empty
 
 	Reader Reader
 	Router bool       // Reader asks regions
@@ -232,6 +233,7 @@ func (s *Server) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	defer all.Wait()
 	open := make(chan struct{}, maxSessions+maxStarting) // one element for each connection
+	loopback := &accesstable.Loopback{File: cmp.Or(s.cfg.Socket, s.cfg.Dir), Table: s.cfg.Name}
 	for {
 		conn, err := s.listener.Accept()
 		switch {
@@ -244,9 +246,11 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		select {
 		case open <- struct{}{}:
+			session := newSession(s, conn)
+			session.checkUser = loopback.Accepted(conn)
 			all.Go(func() {
 				defer func() { <-open }()
-				newSession(s, conn).serve(ctx)
+				session.serve(ctx)
 			})
 		default:
 			s.metrics.refused.WithLabelValues("limit").Inc()

@@ -29,6 +29,7 @@ type session struct {
 	secure         *tls.ConnectionState // nil without TLS
 	binding        scram.ChannelBinding // to the server's certificate; zero if there is none
 	expires        time.Time            // of the client's certificate; zero without one
+	checkUser      func() error         // for a port without TLS and token
 	in             *pgproto3.Backend
 	key            pgproto3.BackendKeyData
 	user, database string

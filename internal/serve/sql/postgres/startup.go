@@ -170,6 +170,9 @@ func (s *session) logIn() error {
 		return sqlstate.NotAuthorized.Errorf("this port requires a client certificate of the fleet").
 			WithHint("Connect with sslcert and sslkey, or set %s.token_file to allow a password.", cfg.Name)
 	}
+	if err := s.checkUser(); err != nil {
+		return sqlstate.NotAuthorized.Errorf("%v", err)
+	}
 	return nil
 }
 
@@ -181,7 +184,10 @@ func (s *session) checkRole() error {
 		read = routerv1.RouterService_Query_FullMethodName
 	}
 	if err != nil || !accesstable.Allowed(id.Role, read) {
-		return sqlstate.NotAuthorized.Errorf("role %v may not read rows", id.Role).WithHint("Use the certificate of a client or an operator.")
+		return sqlstate.NotAuthorized.Errorf("role %v may not read rows", id.Role).WithHint("Use the certificate of a reader or an operator.")
+	}
+	if err := accesstable.CheckTables(s.secure.PeerCertificates[0]); err != nil {
+		return sqlstate.NotAuthorized.Errorf("%v", err)
 	}
 	if !accesstable.Allowed(id.Role, regionv1.RegionService_Exec_FullMethodName) {
 		s.readOnly = cmp.Or(s.readOnly, "Role "+id.Role.String()+" is read-only. Write with an operator's certificate.")

@@ -58,7 +58,7 @@ func start(t *testing.T) *world {
 	w.router, w.tlsRouter = plan.Of(devfleet.Router)[0], plan.Of(devfleet.Router)[1]
 	harness.Check(t, w.StartAll(t.Context()))
 
-	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool")
+	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool--reader", "--file", "tool")
 	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "operator", "--name", "me")
 	for _, n := range plan.Of(devfleet.Region) {
 		w.firebreak(t, "exec", "--socket", w.Socket(n), "REPLACE INTO pets VALUES ('cat', 4, 4.5), ('hen', 2, 2.25)")

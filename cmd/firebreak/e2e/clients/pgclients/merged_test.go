@@ -60,7 +60,7 @@ func startMerged(t *testing.T) *mergedWorld {
 	w.router = w.Plan().Of(devfleet.Router)[0]
 	w.url = strings.Replace(plain(w.router), "/regions", "/merged", 1)
 	harness.Check(t, w.StartAll(t.Context()))
-	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool")
+	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool--reader", "--file", "tool")
 	for _, n := range w.Plan().Of(devfleet.Region) {
 		w.firebreak(t, "exec", "--socket", w.Socket(n), strings.ReplaceAll(strings.Join(sqltest.Inserts(string(n.Region)), ";"), "INSERT", "REPLACE"))
 	}
