@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
+	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
@@ -37,7 +38,10 @@ func newClient(ctx context.Context, at address.Address) (*s3.Client, error) {
 	}
 	options := []func(*config.LoadOptions) error{
 		config.WithEC2IMDSClientEnableState(metadata),
-		config.WithHTTPClient(awshttp.NewBuildableClient().WithReadTimeout(0).WithTransportOptions(func(t *http.Transport) { t.DialContext = withProgressDeadline(t.DialContext) })),
+		config.WithHTTPClient(awshttp.NewBuildableClient().WithReadTimeout(0).WithTransportOptions(func(t *http.Transport) {
+			t.DialContext = withProgressDeadline(t.DialContext)
+			t.DisableCompression = true // see omitAcceptEncoding
+		})),
 		// Disable the retry budget: it would run out during an outage, and its error
 		// would hide the reason.
 		config.WithRetryer(func() aws.Retryer {
@@ -68,6 +72,7 @@ func newClient(ctx context.Context, at address.Address) (*s3.Client, error) {
 		// checksums. So files are sent with an MD5 checksum.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		o.APIOptions = append(o.APIOptions, omitAcceptEncoding)
 	})
 	if client.Options().Region == "" {
 		return nil, errors.New("the bucket's region is unknown: add region=NAME to the checkpoint address")
@@ -78,6 +83,13 @@ func newClient(ctx context.Context, at address.Address) (*s3.Client, error) {
 		return nil, fmt.Errorf("no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or add credentials=FILE or credentials=role to the checkpoint address: %w", err)
 	}
 	return client, nil
+}
+
+// omitAcceptEncoding keeps the SDK from setting and signing that header. Some front ends change it,
+// such as that of Google Cloud Storage, and the signature would then be wrong.
+func omitAcceptEncoding(stack *middleware.Stack) error {
+	_, _ = stack.Finalize.Remove("DisableAcceptEncodingGzip") // fails only if the request has no such step
+	return nil
 }
 
 // keysIn reads credentials from a file in the format of ~/.aws/credentials. It

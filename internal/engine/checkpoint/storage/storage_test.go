@@ -98,6 +98,23 @@ func TestADirectoryAndABucketKeepFilesAlike(t *testing.T) {
 	}
 }
 
+func TestAFrontEndMayChangeAcceptEncoding(t *testing.T) {
+	server := s3test.Start(t)
+	server.Fault(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Set("Accept-Encoding", strings.TrimPrefix(r.Header.Get("Accept-Encoding")+",gzip(gfe)", ","))
+		server.Pass(w, r)
+	})
+	s := open(t, server.Address)
+	write(t, s, "w1/parts", make([]byte, 17<<20))
+	write(t, s, "w1/small", []byte("content"))
+	if b, err := read(t, s, "w1/small", 3); err != nil || string(b) != "tent" {
+		t.Errorf("read %q, %v", b, err)
+	}
+	if err := s.RemoveAll(t.Context(), "w1"); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAListGoesOnOverItsPages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("lists 2,345 files, one page at a time")
