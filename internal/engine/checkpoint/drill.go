@@ -66,7 +66,7 @@ func (s *Supervisor) runDrills(ctx context.Context) error {
 		_ = json.Unmarshal(b, &last) // treat a damaged file like a missing one
 	}
 	s.publishDrill(last)
-	wait := max(time.Until(last.At.Add(s.cfg.DrillEvery)), rand.N(min(drillFirst, s.cfg.DrillEvery)))
+	wait := max(s.cfg.DrillEvery-max(time.Since(last.At), 0), rand.N(min(drillFirst, s.cfg.DrillEvery)))
 	for backoff.Wait(ctx, wait) == nil {
 		found, err := s.drill(ctx)
 		if ctx.Err() != nil {

@@ -19,7 +19,7 @@ func newMetrics() *metrics {
 		copied:   prometheus.NewGauge(prometheus.GaugeOpts(opts("copied_transaction", "Number of the last transaction saved in a checkpoint (backup) since this node started."))),
 		at:       prometheus.NewGauge(prometheus.GaugeOpts(opts("alive_timestamp_seconds", "Unix time up to which all writes are saved in checkpoints (backups)."))),
 		restored: prometheus.NewGauge(prometheus.GaugeOpts(opts("restored_timestamp_seconds", "Unix time when this node last restored a checkpoint as a test and found it intact; 0 if never."))),
-		bytes:    prometheus.NewGauge(prometheus.GaugeOpts(opts("bytes", "Size of this node's checkpoints (backups) in bytes. With object storage, only those since the node started."))),
+		bytes:    prometheus.NewGauge(prometheus.GaugeOpts(opts("bytes", "Size of this node's checkpoints (backups) in bytes."))),
 	}
 }
 

@@ -28,7 +28,7 @@ type ChildStatus struct {
 	Complete time.Time // everything written before this time is in the chain
 	Failure  string    `json:"Trouble"` // why nothing was copied recently; empty if all is well
 	Paused   bool      // the failure is a lack of room
-	Bytes    int64     // size of the checkpoints: all of the node's in a directory, or this chain in object storage
+	Bytes    int64     // size of the node's checkpoints
 	Kept     string    // why old checkpoints could not be removed; empty if they could
 	Lost     time.Time // when the child last found that somebody had deleted checkpoints; zero if never
 	Survives string    // see address.Address.Survives

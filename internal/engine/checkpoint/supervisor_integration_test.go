@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/s3test"
 )
@@ -118,16 +120,62 @@ func TestDeletedCheckpointsAreToldAndReplaced(t *testing.T) {
 	}
 }
 
+// earlierRun stores the names of a run that has ended, and returns its incarnation.
+func earlierRun(t *testing.T, in storage.Storage, began time.Time, length time.Duration) record.Incarnation {
+	t.Helper()
+	w := record.Incarnation{Node: "w1", Boot: uint64(began.Unix())}
+	names := []chain.Name{{From: 1, To: 1, At: began, Size: 3}}
+	if length > 0 {
+		names = append(names, chain.Name{Level: chain.ThinnedLevel, From: 2, To: 100_000, At: began.Add(length), Size: 3})
+	}
+	for _, name := range names {
+		if err := in.Write(t.Context(), chain.Folder(w)+"/"+name.String(), strings.NewReader("old"), 3); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return w
+}
+
+// The node has run for a day, crashed thirty times, and was then off for a weekend.
+func TestAStartRemovesRunsByAgeAndNotByNumber(t *testing.T) {
+	for name, address := range map[string]string{"directory": t.TempDir(), "bucket": s3test.Start(t).Address} {
+		t.Run(name, func(t *testing.T) {
+			in := storage.Open(parse(t, address))
+			friday := time.Now().Add(-72 * time.Hour)
+			earlierRun(t, in, friday.Add(-26*time.Hour), 0)
+			want := []record.Incarnation{earlierRun(t, in, friday.Add(-25*time.Hour), 25*time.Hour)}
+			for i := range 30 {
+				want = append(want, earlierRun(t, in, friday.Add(time.Duration(i+1)*time.Second), 0))
+			}
+			empty := record.Incarnation{Node: "w1", Boot: uint64(friday.Unix()) + 100}
+			if err := chain.WriteComplete(t.Context(), in, chain.Folder(empty), chain.Complete{}); err != nil {
+				t.Fatal(err)
+			}
+			w := newWorld(t, checkpoint.Config{To: parse(t, address)})
+			w.copied()
+			want = append(want, w.db.Incarnation())
+			slices.Reverse(want)
+			var left []record.Incarnation
+			eventually(t, "the empty run is removed, which comes last", func() bool {
+				var err error
+				left, err = chain.Incarnations(t.Context(), in, "w1")
+				return err == nil && !slices.Contains(left, empty)
+			})
+			if !slices.Equal(left, want) {
+				t.Errorf("left are %v, want %v", left, want)
+			}
+		})
+	}
+}
+
 // With credentials that permit writing but not deleting, old copies fill the
 // bucket.
 func TestOldCopiesThatCannotBeRemovedAreTold(t *testing.T) {
 	server := s3test.Start(t)
-	for start := range 20 {
-		name := fmt.Sprintf("w1/%d-%016x/ltx/0/old", 1_780_000_000+86_400*start, start)
-		if err := storage.Open(parse(t, server.Address)).Write(t.Context(), name, strings.NewReader("old"), 3); err != nil {
-			t.Fatal(err)
-		}
-	}
+	in := storage.Open(parse(t, server.Address))
+	began := time.Now().Add(-72 * time.Hour)
+	earlierRun(t, in, began, 0)
+	earlierRun(t, in, began.Add(time.Hour), 25*time.Hour)
 	server.Fault(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodDelete {
 			s3test.Refuse(http.StatusForbidden, "AccessDenied")(w, r)

@@ -91,12 +91,10 @@ func Open(ctx context.Context, in storage.Storage, folder string) (*Chain, error
 		switch {
 		case n.Size < 0:
 			looks.Go(func() error {
-				err := f.inspect(looking)
-				if errors.Is(err, fs.ErrNotExist) { // the copying node has merged the file into another
-					f.name = ""
-					return nil
+				if f.damage = f.inspect(looking); storage.Unreachable(f.damage) {
+					return f.damage
 				}
-				return err
+				return nil
 			})
 		case n.Size != l.Size:
 			f.damage = errCut
@@ -105,15 +103,9 @@ func Open(ctx context.Context, in storage.Storage, folder string) (*Chain, error
 	if err := looks.Wait(); err != nil {
 		return nil, fmt.Errorf("read checkpoints: %w", err)
 	}
-	c.files = slices.DeleteFunc(c.files, func(f *file) bool { return f.name == "" })
 	slices.SortFunc(c.files, func(a, b *file) int {
 		return cmp.Or(cmp.Compare(a.to, b.to), cmp.Compare(a.from, b.from), cmp.Compare(a.name, b.name))
 	})
-	for _, f := range c.files {
-		if f.at.IsZero() {
-			f.at = c.latestWithin(f)
-		}
-	}
 	return c, nil
 }
 
@@ -138,19 +130,6 @@ func (c *Chain) readComplete(ctx context.Context) error {
 		c.completeErr = fmt.Errorf("%s, which records the latest checkpoint, is damaged: %w; move it away to restore from the remaining files", c.in.Path(name), err)
 	}
 	return nil
-}
-
-// latestWithin returns the latest time of the smaller files whose transactions f
-// also contains; zero if there are none. The last transaction of f is not older
-// than that. It ignores checkpoints of the whole database, which may be made much
-// later than their last transaction.
-func (c *Chain) latestWithin(f *file) (at time.Time) {
-	for _, x := range c.files {
-		if f.from < x.from && x.to <= f.to && x.at.After(at) {
-			at = x.at
-		}
-	}
-	return at
 }
 
 // Empty reports whether nothing was ever copied.

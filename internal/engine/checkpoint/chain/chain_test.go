@@ -228,25 +228,35 @@ func TestACopyOfTheWholeDatabaseHidesNoWriteBeforeIt(t *testing.T) {
 	}
 }
 
-// If a file's header is unreadable, its time is unknown. But it cannot be
-// earlier than the times of files that contain part of its transactions.
-func TestAFileWithoutAHeadRefusesNoEarlierMoment(t *testing.T) {
-	dir, path := fill(t)
-	if err := os.Truncate(older(t, put(t, dir, 9, 1, 9)), 50); err != nil {
+// The name of an old file has no time. If its header is unreadable too, it may have any moment.
+func TestAFileWithoutATimeNamesTheMomentThatCanBeRestored(t *testing.T) {
+	dir, _ := fill(t)
+	cut := older(t, put(t, dir, 9, 1, 9))
+	if err := os.Truncate(cut, 50); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := restore(t, dir, second(5).Add(300*time.Millisecond)); n != 5 || err != nil {
+	_, err := restore(t, dir, second(5).Add(300*time.Millisecond))
+	refusal, ok := errors.AsType[*chain.NotRestorableError](err)
+	if !ok || !strings.Contains(refusal.Why, cut) {
+		t.Fatal(err)
+	}
+	if n, err := restore(t, dir, refusal.Last); n != 5 || err != nil {
 		t.Errorf("transaction %d, %v", n, err)
 	}
-	// The time of a copy of the whole database does not say when transaction 6 was
-	// written.
-	cut := older(t, put(t, dir, 3, 1, 6))
-	putAt(t, dir, 9, 1, 6, second(8))
-	if err := errors.Join(os.Truncate(cut, 50), os.Remove(path(6))); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := restore(t, dir, second(6)); err == nil || !strings.Contains(err.Error(), cut) {
-		t.Errorf("a moment that only the damaged file had: %v", err)
+}
+
+func TestACheckpointWithAWrongTimeIsNotTakenForAnother(t *testing.T) {
+	for _, wrong := range []time.Duration{-time.Hour, -time.Minute, 72 * time.Hour} {
+		dir, path := fill(t)
+		if err := os.Remove(path(5)); err != nil {
+			t.Fatal(err)
+		}
+		putAt(t, dir, 0, 5, 5, second(5).Add(wrong))
+		for _, want := range []int{1, 3, 4, 6, 9} {
+			if n, err := restore(t, dir, second(want).Add(300*time.Millisecond)); n != want || err != nil {
+				t.Errorf("with a clock that was off by %v: transaction %d, %v; want %d", wrong, n, err, want)
+			}
+		}
 	}
 }
 

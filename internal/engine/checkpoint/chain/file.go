@@ -2,13 +2,10 @@ package chain
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"time"
 
 	"github.com/superfly/ltx"
@@ -24,7 +21,7 @@ type file struct {
 	level    int
 	size     int64
 	from, to ltx.TXID
-	at       time.Time // when the last transaction was copied; if the header is unreadable, a lower limit or zero
+	at       time.Time // when the last transaction was copied; zero if neither the name nor the header tells
 	damage   error     // nil if no damage was found so far
 }
 
@@ -38,79 +35,21 @@ var (
 	errCut     = errors.New("the file is truncated")
 )
 
-// inspect reads the header and the end of a file whose name contains no time and
-// size. It finds a truncated file; only apply finds changed bytes. look returns
-// errors of the storage, and records damage in f.
+// inspect reads the time of a file whose name has none. Only apply finds damage behind the header.
 func (f *file) inspect(ctx context.Context) error {
 	r, err := f.in.Read(ctx, f.name, 0)
-	if errors.Is(err, fs.ErrNotExist) || storage.Unreachable(err) {
-		return err
-	}
-	if err != nil {
-		f.damage = err
-		return nil
-	}
-	head, _, err := ltx.DecodeHeader(r)
-	_ = r.Close()
-	if err == nil {
-		err = head.Validate()
-	}
-	switch {
-	case storage.Unreachable(err):
-		return err
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		f.damage = errCut
-	case err != nil:
-		f.damage = err
-	case head.MinTXID != f.from || head.MaxTXID != f.to:
-		f.damage = errors.New("the file's content does not match its name")
-	default:
-		f.at = time.UnixMilli(head.Timestamp).UTC()
-		if f.damage = f.checkEnd(ctx); storage.Unreachable(f.damage) {
-			return f.damage
-		}
-	}
-	return nil
-}
-
-// checkEnd checks the end of the file: an empty page header, an index with its
-// end mark and length, and two checksums.
-func (f *file) checkEnd(ctx context.Context) error {
-	const lengthSize = 8
-	end := f.size - ltx.TrailerSize - lengthSize
-	var length [lengthSize]byte
-	if err := f.readAt(ctx, length[:], max(end, 0)); err != nil {
-		return err
-	}
-	index := end - int64(binary.BigEndian.Uint64(length[:]))
-	if index < ltx.HeaderSize+ltx.PageHeaderSize || index >= end {
-		return errCut
-	}
-	var empty [ltx.PageHeaderSize]byte
-	var mark [1]byte
-	if err := f.readAt(ctx, empty[:], index-ltx.PageHeaderSize); err != nil {
-		return err
-	}
-	if err := f.readAt(ctx, mark[:], end-1); err != nil {
-		return err
-	}
-	if !bytes.Equal(empty[:], make([]byte, ltx.PageHeaderSize)) || mark[0] != 0 {
-		return errCut
-	}
-	return nil
-}
-
-func (f *file) readAt(ctx context.Context, p []byte, offset int64) error {
-	r, err := f.in.Read(ctx, f.name, offset)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	if _, err := io.ReadFull(r, p); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errCut
-	} else if err != nil {
+	head, _, err := ltx.DecodeHeader(r)
+	if err != nil {
+		return fmt.Errorf("read the header: %w", err)
+	}
+	if err := head.Validate(); err != nil {
 		return err
 	}
+	f.at = time.UnixMilli(head.Timestamp).UTC()
 	return nil
 }
 

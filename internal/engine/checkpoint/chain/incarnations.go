@@ -60,30 +60,3 @@ func parseStart(node record.Node, folder string) (record.Incarnation, bool) {
 	w := record.Incarnation{Node: node, Boot: b, Bits: x}
 	return w, err1 == nil && err2 == nil && startFolder(w) == folder
 }
-
-// Prune keeps this many incarnations. Those that ended within an hour are
-// counted separately, so that a node that crashes repeatedly neither fills the
-// storage nor displaces the checkpoints from before.
-const (
-	keptStarts = 8    // incarnations of each kind, short and long
-	shortStart = 3600 // seconds
-)
-
-// Prune removes the checkpoints of a node's oldest incarnations.
-func Prune(ctx context.Context, in storage.Storage, node record.Node) error {
-	starts, err := Incarnations(ctx, in, node)
-	if err != nil {
-		return err
-	}
-	seen := map[bool]int{}
-	for i, w := range starts { // the newest first; boot numbers are Unix seconds, or higher
-		brief := i > 0 && starts[i-1].Boot-w.Boot < shortStart
-		if seen[brief]++; seen[brief] <= keptStarts {
-			continue
-		}
-		if err := in.RemoveAll(ctx, Folder(w)); err != nil {
-			return fmt.Errorf("remove old checkpoints: %w", err)
-		}
-	}
-	return nil
-}

@@ -7,7 +7,7 @@ import "time"
 func (c *Chain) MergedAfter(at time.Time) bool {
 	states := c.states()
 	for i := 1; i < len(states); i++ {
-		if states[i].at.After(at) {
+		if states[i-1].at.Equal(at) && states[i].at.After(at) {
 			return states[i].to > states[i-1].to+1
 		}
 	}

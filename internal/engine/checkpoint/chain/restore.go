@@ -37,7 +37,9 @@ func (e *NotRestorableError) Error() string {
 func (c *Chain) find(at time.Time) (state, error) {
 	var s state
 	for _, x := range c.states() {
-		if at.IsZero() || !x.at.After(at) {
+		// A state that is older than one before it was made by a slow clock, and may have later writes.
+		fits := !x.at.After(at) && !x.at.Before(s.at.Add(-maxCopyAge))
+		if at.IsZero() || fits {
 			s = x
 		}
 	}

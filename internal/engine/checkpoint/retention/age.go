@@ -27,6 +27,7 @@ func (f File) olderThan(age time.Duration, now time.Time) bool {
 // Age returns the next step for the chain of the running node. Files that only repeat others may
 // use `spare` bytes.
 func Age(files []File, now time.Time, spare int64) Step {
+	files = inRunningTime(now, 0, files)[0]
 	if old := expired(files, now); len(old) > 0 {
 		return Step{Remove: old}
 	}
@@ -46,6 +47,7 @@ func Age(files []File, now time.Time, spare int64) Step {
 // SnapshotDue reports whether it is time for another copy of the whole database. Older files can
 // expire only after such a copy.
 func SnapshotDue(files []File, now time.Time) bool {
+	files = inRunningTime(now, 0, files)[0]
 	last := Head(files)
 	return last > 0 && !slices.ContainsFunc(files, func(f File) bool {
 		return f.Level == chain.SnapshotLevel && (f.To >= last || !f.olderThan(snapshotEvery, now))

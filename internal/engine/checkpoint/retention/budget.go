@@ -1,5 +1,7 @@
 package retention
 
+import "time"
+
 // Budget says how much of a disk a node's checkpoints may use. All sizes are in bytes.
 type Budget struct {
 	Max      int64 // configured limit; zero means the default
@@ -8,6 +10,8 @@ type Budget struct {
 	Database int64 // size of the database
 	Used     int64 // size of the node's checkpoints on this disk
 	Staged   int64 // size of those that wait on this disk to be stored, and are deleted then
+
+	Waited time.Duration // since the newest checkpoint was stored, by a monotonic clock
 }
 
 // Limit returns the size limit. The default is a tenth of the disk, but at least five databases:

@@ -80,8 +80,18 @@ func (n *node) thin(need int64) {
 func (n *node) wait(d time.Duration) {
 	before := n.now
 	n.now = n.now.Add(d)
-	if n.now.Truncate(10 * time.Second).Equal(before.Truncate(10 * time.Second)) {
-		return
+	if !n.now.Truncate(10 * time.Second).Equal(before.Truncate(10 * time.Second)) {
+		n.tidy()
+	}
+}
+
+func (n *node) tidy() {
+	for len(n.earlier) > 0 {
+		step := Prune(n.own, n.earlier, n.now, n.room())
+		if step.IsZero() {
+			break
+		}
+		n.apply(step)
 	}
 	for step := Age(n.own, n.now, n.room().Spare()); !step.IsZero(); step = Age(n.own, n.now, n.room().Spare()) {
 		n.apply(step)

@@ -3,7 +3,9 @@
 // the next [Step].
 //
 // [Age] keeps every checkpoint for an hour, and one per half minute for a day.
-// [Thin] frees space when the checkpoints exceed their [Budget].
+// [Prune] removes the chains of earlier runs. [Thin] frees space when the checkpoints
+// exceed their [Budget]. All ages count the time in which the node has run, so neither a
+// stop nor a jump of the clock makes a file old.
 //
 // Every step keeps these invariants:
 //

@@ -147,7 +147,7 @@ func TestRestartsInAStormKeepTheRunBeforeIt(t *testing.T) {
 }
 
 func TestWithRoomAllAreKeptForAnHourAndSomeForADay(t *testing.T) {
-	const every = 5 * time.Minute
+	const every = maxStep
 	n := newNode(t, mB, 1<<40)
 	var times []time.Time // of the transactions from 2 on
 	for range 40 * time.Hour / every {

@@ -17,6 +17,16 @@ type run struct {
 	mergeable  int // number of files, from the first, that may be merged
 }
 
+// newRuns returns the running node's run and then its earlier ones, in running time.
+func newRuns(own []File, earlier [][]File, now time.Time, waited time.Duration) []run {
+	chains := inRunningTime(now, waited, append([][]File{own}, earlier...)...)
+	runs := []run{newRun(chains[0], Head(own))}
+	for _, files := range chains[1:] {
+		runs = append(runs, newRun(files, 0))
+	}
+	return runs
+}
+
 // newRun sorts the files of a chain. Litestream continues from transaction `head`; zero means that
 // the run is over.
 func newRun(files []File, head ltx.TXID) run {

@@ -1,7 +1,6 @@
 package retention
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -26,19 +25,10 @@ func Thin(own []File, earlier [][]File, now time.Time, b Budget, need int64) Ste
 	if excess <= 0 {
 		return Step{}
 	}
-	runs := []run{newRun(own, Head(own))}
-	for _, files := range earlier {
-		runs = append(runs, newRun(files, 0))
+	if step := Prune(own, earlier, now, b); !step.IsZero() {
+		return step
 	}
-	removable := runs[1:]
-	if len(runs[0].files) == 0 && len(removable) > 0 {
-		removable = removable[1:] // the run before has the newest checkpoint
-	}
-	for _, r := range slices.Backward(removable) {
-		if r.lengthToday(now) < 0 {
-			return Step{Drop: r.folder}
-		}
-	}
+	runs := newRuns(own, earlier, now, b.Waited)
 	for _, r := range runs {
 		if len(r.duplicates) > 0 {
 			return Step{Remove: r.duplicates}
@@ -54,18 +44,63 @@ func Thin(own []File, earlier [][]File, now time.Time, b Budget, need int64) Ste
 	if len(earlier) < 2 {
 		return replace(merge)
 	}
-	byLength := func(a, b run) int { return cmp.Compare(a.lengthToday(now), b.lengthToday(now)) }
-	longest := slices.MaxFunc(runs[1:], byLength)
-	removable = slices.DeleteFunc(slices.Clone(removable), func(r run) bool { return r.folder == longest.folder })
-	if len(removable) > 0 {
-		if r := slices.MinFunc(removable, byLength); Bytes(r.files) > 4*best {
-			return Step{Drop: r.folder}
-		}
+	shortest, longest := byLength(runs, now)
+	if Bytes(shortest.files) > 4*best {
+		return Step{Drop: shortest.folder}
 	}
 	if previous := runs[1]; len(merge) == 0 && previous.folder != longest.folder {
 		merge = previous.all() // it cannot be removed, but its newest checkpoint is enough
 	}
 	return replace(merge)
+}
+
+// leastShare makes a small run count as 1/leastShare of the limit, because it must be listed too.
+const leastShare = 1000
+
+// Prune returns the next step that removes an earlier run. A run goes once its last checkpoint is a
+// day old. See Thin for the arguments.
+//
+// Each run begins with a copy of the whole database, so a crash loop writes thousands of them. If these
+// copies alone exceed the budget's limit, the shortest run goes.
+func Prune(own []File, earlier [][]File, now time.Time, b Budget) Step {
+	runs := newRuns(own, earlier, now, b.Waited)
+	if r := removable(runs); len(r) > 0 && r[len(r)-1].lengthToday(now) < 0 {
+		return Step{Drop: r[len(r)-1].folder}
+	}
+	var copies int64
+	for _, r := range runs[1:] {
+		copies += max(Bytes(filter(r.files, File.whole)), b.Limit()/leastShare)
+	}
+	if copies <= b.Limit() {
+		return Step{}
+	}
+	shortest, _ := byLength(runs, now)
+	return Step{Drop: shortest.folder}
+}
+
+// removable returns the earlier runs, except one that has the node's newest checkpoint.
+func removable(runs []run) []run {
+	if len(runs[0].files) == 0 && len(runs) > 1 {
+		return runs[2:]
+	}
+	return runs[1:]
+}
+
+// byLength returns the longest earlier run, and the shortest other one that may be removed; zero if
+// there is none. Of equally long runs, the newest goes first, so a crash loop loses its own.
+func byLength(runs []run, now time.Time) (shortest, longest run) {
+	for _, r := range runs[1:] {
+		if r.lengthToday(now) >= longest.lengthToday(now) {
+			longest = r
+		}
+	}
+	for _, r := range removable(runs) {
+		shorter := shortest.folder == "" || r.lengthToday(now) < shortest.lengthToday(now)
+		if shorter && r.folder != longest.folder {
+			shortest = r
+		}
+	}
+	return shortest, longest
 }
 
 // replace returns the step that replaces some files by one, which keeps only their last checkpoint.

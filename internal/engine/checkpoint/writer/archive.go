@@ -6,16 +6,20 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/superfly/ltx"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 )
 
@@ -30,19 +34,20 @@ type archive struct {
 	// removed is called with the result of each removal of old checkpoints, and returns it.
 	removed func(context.Context, removal, error) error
 	spaceOf func(path string) mount.Space // a test replaces it
-	changer chan struct{}                 // size 1; held while a step of package retention is chosen and applied
+	changer *semaphore.Weighted           // size 1; held while a step of package retention is chosen and applied
 
-	mu      sync.Mutex
-	own     []retention.File
-	earlier [][]retention.File   // chains of earlier incarnations, the newest first; only if local
-	stuck   map[string]time.Time // by path: when a merge of the file may be tried again
-	newest  ltx.TXID             // the last transaction that was stored, even if its file is gone
-	lostAt  time.Time            // when that transaction was last found not to be restorable; zero if never
+	mu       sync.Mutex
+	own      []retention.File
+	earlier  [][]retention.File   // chains of earlier incarnations, the newest first
+	stuck    map[string]time.Time // by path: when a merge of the file may be tried again
+	newest   ltx.TXID             // the last transaction that was stored, even if its file is gone
+	lostAt   time.Time            // when that transaction was last found not to be restorable; zero if never
+	storedAt time.Time            // when that transaction was stored, or else when the child started
 }
 
 // listOwn lists the chain of the running incarnation.
 func (a *archive) listOwn(ctx context.Context) error {
-	files, err := a.list(ctx, a.folder, a.order.Writer.Boot)
+	files, err := a.list(ctx)
 	if err != nil {
 		return err
 	}
@@ -53,37 +58,46 @@ func (a *archive) listOwn(ctx context.Context) error {
 	return nil
 }
 
-// listEarlier lists the chains of earlier incarnations, which count towards the size limit.
-func (a *archive) listEarlier(ctx context.Context) error {
-	if !a.local {
-		return nil
-	}
+// listEarlier lists the chains of earlier incarnations, and returns the folders of those without files.
+// It makes one list of them all, because a crash loop leaves hundreds.
+func (a *archive) listEarlier(ctx context.Context) (empty []string, _ error) {
 	starts, err := chain.Incarnations(ctx, a.in, a.order.Writer.Node)
+	starts = slices.DeleteFunc(starts, func(w record.Incarnation) bool { return w == a.order.Writer })
+	var listed []storage.File
+	if len(starts) > 0 {
+		listed, err = a.in.List(ctx, path.Dir(a.folder))
+	}
 	if err != nil {
-		return err
+		return nil, err
+	}
+	byFolder := map[string][]storage.File{}
+	for _, f := range listed {
+		folder, _, _ := strings.Cut(f.Name, "/ltx/")
+		byFolder[folder] = append(byFolder[folder], f)
 	}
 	var chains [][]retention.File
 	for _, w := range starts {
-		if w == a.order.Writer {
-			continue
-		}
-		files, err := a.list(ctx, chain.Folder(w), w.Boot)
-		if err != nil {
-			return err
-		}
-		if len(files) > 0 {
+		folder := chain.Folder(w)
+		if files := intact(byFolder[folder], folder, w.Boot); len(files) > 0 {
 			chains = append(chains, files)
+		} else if len(byFolder[folder]) == 0 {
+			empty = append(empty, folder)
 		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.earlier = chains
-	return nil
+	return empty, nil
 }
 
-// list lists a chain. It leaves out truncated files, so that they never replace intact ones.
-func (a *archive) list(ctx context.Context, folder string, boot uint64) (out []retention.File, _ error) {
-	listed, err := a.in.List(ctx, folder+"/ltx")
+// list lists the files of the running incarnation.
+func (a *archive) list(ctx context.Context) ([]retention.File, error) {
+	listed, err := a.in.List(ctx, a.folder+"/ltx")
+	return intact(listed, a.folder, a.order.Writer.Boot), err
+}
+
+// intact parses the list of a chain. It leaves out truncated files, so that they never replace intact ones.
+func intact(listed []storage.File, folder string, boot uint64) (out []retention.File) {
 	for _, f := range listed {
 		n, ok := chain.ParseName(f.Name)
 		if ok && n.Size < 0 { // its name has no size
@@ -94,7 +108,20 @@ func (a *archive) list(ctx context.Context, folder string, boot uint64) (out []r
 			out = append(out, retention.File{Name: n, Folder: folder, Path: f.Name})
 		}
 	}
-	return out, err
+	return out
+}
+
+// drop removes the chains of earlier incarnations.
+func (a *archive) drop(ctx context.Context, folders ...string) error {
+	for _, folder := range folders {
+		if err := a.in.RemoveAll(ctx, folder); err != nil {
+			return a.removed(ctx, oldChains, fmt.Errorf("remove old checkpoints: %w", err))
+		}
+		a.mu.Lock()
+		a.earlier = slices.DeleteFunc(a.earlier, func(files []retention.File) bool { return files[0].Folder == folder })
+		a.mu.Unlock()
+	}
+	return a.removed(ctx, oldChains, nil)
 }
 
 func (a *archive) forget(paths map[string]bool) {
@@ -174,7 +201,10 @@ func (a *archive) store(ctx context.Context, folder string, level int, from *os.
 		defer a.mu.Unlock()
 		a.own = slices.DeleteFunc(a.own, func(x retention.File) bool { return x.Path == f.Path })
 		a.own = append(a.own, f)
-		a.newest = max(a.newest, f.To)
+		if f.To > a.newest {
+			a.newest = f.To
+			a.storedAt = time.Now()
+		}
 	}
 	return f, nil
 }

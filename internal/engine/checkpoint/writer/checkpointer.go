@@ -13,6 +13,7 @@ import (
 
 	"github.com/benbjohnson/litestream"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
@@ -23,13 +24,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
-const (
-	// logStep is the size of the WAL, in bytes, at which it is written to the
-	// database.
-	logStep = 4 << 20
-	// pruneRetry is the wait before another attempt to remove old checkpoints.
-	pruneRetry = 10 * time.Minute
-)
+// logStep is the size of the WAL, in bytes, at which it is written to the database.
+const logStep = 4 << 20
 
 // checkpointer copies the database's WAL to the local disk, and from there to the
 // storage. So the WAL stays short even if the storage fails.
@@ -55,7 +51,7 @@ func newCheckpointer(o checkpoint.Order, at address.Address) *checkpointer {
 	c := &checkpointer{order: o, to: storage.Open(at), giveUpStorage: make(chan struct{}), logCopied: make(chan struct{}, 1)}
 	c.archive = &archive{
 		order: o, in: c.to, folder: chain.Folder(o.Writer), local: !at.Remote(), removed: c.recordRemoval,
-		spaceOf: mount.SpaceOf, changer: make(chan struct{}, 1), stuck: map[string]time.Time{},
+		spaceOf: mount.SpaceOf, changer: semaphore.NewWeighted(1), stuck: map[string]time.Time{}, storedAt: time.Now(),
 	}
 	return c
 }
@@ -68,10 +64,7 @@ func (c *checkpointer) run(ctx context.Context, log *slog.Logger) error {
 	loops, ctx := errgroup.WithContext(ctx)
 	loops.Go(func() error { return c.copyLog(ctx) })
 	loops.Go(func() error { return c.send(ctx) })
-	loops.Go(func() error {
-		c.tidy(ctx, log)
-		return nil
-	})
+	loops.Go(func() error { return c.tidy(ctx, log) })
 	return loops.Wait()
 }
 
@@ -169,7 +162,7 @@ func (c *checkpointer) copyLog(ctx context.Context) error {
 
 // send copies the local files to the storage.
 func (c *checkpointer) send(ctx context.Context) error {
-	for prune := time.Now(); ; { // time of the next attempt to remove old checkpoints; zero after it has succeeded
+	for {
 		select {
 		case <-c.logCopied:
 		case <-ctx.Done():
@@ -196,13 +189,6 @@ func (c *checkpointer) send(ctx context.Context) error {
 		})
 		if !sent || broken != nil {
 			return broken
-		}
-		if !prune.IsZero() && !time.Now().Before(prune) {
-			prune = time.Time{}
-			if c.recordRemoval(ctx, oldChains, chain.Prune(ctx, c.to, c.order.Writer.Node)) != nil {
-				prune = time.Now().Add(pruneRetry)
-			}
-			_ = c.archive.listEarlier(ctx) // the list is read again before anything is thinned
 		}
 	}
 }

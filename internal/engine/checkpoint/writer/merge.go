@@ -24,7 +24,7 @@ const mergeRetry = time.Minute
 // The caller holds a.changer.
 func (a *archive) apply(ctx context.Context, step retention.Step, staged stagedPath) error {
 	if step.Drop != "" {
-		return a.removed(ctx, oldChains, a.in.RemoveAll(ctx, step.Drop))
+		return a.drop(ctx, step.Drop)
 	}
 	if len(step.Merge) > 0 {
 		if err := a.merge(ctx, step.Merge, step.Level, staged); err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
 )
 
@@ -17,8 +18,10 @@ func TestAgedCheckpointsRestore(t *testing.T) {
 		c.copy(t)
 	}
 	later := time.Now().Add(3 * time.Hour)
+	// Files get older only while the node makes checkpoints.
+	since := chain.Name{Level: chain.ThinnedLevel, From: c.archive.newest + 1, To: c.archive.newest + 180, At: later}
 	for {
-		step := retention.Age(c.archive.ownFiles(), later, math.MaxInt64)
+		step := retention.Age(append(c.archive.ownFiles(), retention.File{Name: since}), later, math.MaxInt64)
 		if step.IsZero() {
 			break
 		}
@@ -33,8 +36,8 @@ func TestAgedCheckpointsRestore(t *testing.T) {
 	if levels := slices.Sorted(maps.Keys(files)); !slices.Equal(levels, []int{0, 1, 2, 3}) || files[0] != 2 {
 		t.Errorf("files by level: %v; level 0 needs only the first and the last", files)
 	}
-	chain := c.openChain(t)
-	if n := restored(t, chain, time.Time{}); n != 4 || len(chain.Thinned()) > 0 {
-		t.Errorf("restored write %d, thinned %v", n, chain.Thinned())
+	left := c.openChain(t)
+	if n := restored(t, left, time.Time{}); n != 4 || len(left.Thinned()) > 0 {
+		t.Errorf("restored write %d, thinned %v", n, left.Thinned())
 	}
 }

@@ -72,7 +72,7 @@ func (a *archive) forgetMissing(ctx context.Context) error {
 	if len(known) == 0 {
 		return nil
 	}
-	listed, err := a.list(ctx, a.folder, a.order.Writer.Boot)
+	listed, err := a.list(ctx)
 	if err != nil {
 		return err
 	}

@@ -56,24 +56,22 @@ func (a *archive) budget() retention.Budget {
 	if a.onDatabaseDisk() {
 		b.Staged = a.stagedBytes()
 	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	b.Waited = time.Since(a.storedAt)
 	return b
 }
 
 // makeRoom thins local checkpoints if `need` more bytes do not fit. It returns a noRoomError if
 // that does not help.
 func (a *archive) makeRoom(ctx context.Context, need int64) error {
-	if !a.local {
+	if !a.local || a.budget().Fits(need) {
 		return nil
 	}
-	if a.budget().Fits(need) {
-		return nil
+	if err := a.changer.Acquire(ctx, 1); err != nil {
+		return err
 	}
-	select {
-	case a.changer <- struct{}{}:
-		defer func() { <-a.changer }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	defer a.changer.Release(1)
 	failure := a.thin(ctx, need)
 	b := a.budget()
 	switch {
@@ -90,7 +88,8 @@ func (a *archive) makeRoom(ctx context.Context, need int64) error {
 
 // thin frees space until the target is reached, or no step is left. It returns the last failure.
 func (a *archive) thin(ctx context.Context, need int64) (failure error) {
-	if err := errors.Join(a.forgetMissing(ctx), a.listEarlier(ctx)); err != nil { // somebody may have removed some
+	_, err := a.listEarlier(ctx) // somebody may have removed files
+	if err := errors.Join(err, a.forgetMissing(ctx)); err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
@@ -104,8 +103,8 @@ func (a *archive) thin(ctx context.Context, need int64) (failure error) {
 			}
 			failure = err
 		}
-		if step.Drop != "" || step.Remove[0].Folder != a.folder {
-			if err := a.listEarlier(ctx); err != nil {
+		if step.Drop == "" && step.Remove[0].Folder != a.folder {
+			if _, err := a.listEarlier(ctx); err != nil {
 				return err
 			}
 		}

@@ -32,11 +32,11 @@ func (c *checkpointer) prepare(ctx context.Context) error {
 	}
 	if a.local {
 		removeUnfinished(filepath.Dir(c.to.Path(a.folder)))
+		if _, err := a.listEarlier(ctx); err != nil { // they count towards the size limit
+			return err
+		}
 	}
 	if err := a.resume(ctx); err != nil {
-		return err
-	}
-	if err := a.listEarlier(ctx); err != nil {
 		return err
 	}
 	var need int64

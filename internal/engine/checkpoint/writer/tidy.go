@@ -14,12 +14,25 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
-// tidyEvery is the interval at which checkpoints are merged and removed as they get older.
-const tidyEvery = 10 * time.Second
+const (
+	tidyEvery  = 10 * time.Second // interval at which checkpoints are merged and removed as they get older
+	pruneEvery = 10 * time.Minute // the same for whole runs
+)
 
-// tidy merges and removes old checkpoints, until ctx ends.
-func (c *checkpointer) tidy(ctx context.Context, log *slog.Logger) {
-	for backoff.Wait(ctx, timescale.Of(tidyEvery)) == nil {
+// tidy merges and removes old checkpoints, until ctx ends. It prunes at once, because a run in a
+// crash loop may not last any longer.
+func (c *checkpointer) tidy(ctx context.Context, log *slog.Logger) error {
+	var pruned time.Time
+	for {
+		if time.Since(pruned) >= timescale.Of(pruneEvery) && !c.failing() {
+			pruned = time.Now()
+			if err := c.archive.prune(ctx); err != nil && ctx.Err() == nil {
+				log.Warn("cannot remove the checkpoints of earlier runs", "err", err)
+			}
+		}
+		if backoff.Wait(ctx, timescale.Of(tidyEvery)) != nil {
+			return nil
+		}
 		// Another program may fill the disk while the node writes nothing. If there is no room, the
 		// next checkpoint reports it.
 		_ = c.archive.makeRoom(ctx, 0)
@@ -28,6 +41,31 @@ func (c *checkpointer) tidy(ctx context.Context, log *slog.Logger) {
 		}
 		if err := errors.Join(c.age(ctx), c.snapshot(ctx)); err != nil && ctx.Err() == nil {
 			log.Warn("cannot merge or remove old checkpoints", "err", err)
+		}
+	}
+}
+
+// prune removes the earlier runs that are too old, use too much space, or have no checkpoint.
+func (a *archive) prune(ctx context.Context) error {
+	if err := a.changer.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer a.changer.Release(1)
+	empty, err := a.listEarlier(ctx)
+	if err != nil {
+		return err
+	}
+	b := retention.Budget{Max: max(100*fileSize(a.order.Database), 1e9)} // object storage has no size to take a share of
+	if a.local {
+		b = a.budget()
+	}
+	for {
+		step := retention.Prune(a.ownFiles(), a.earlierFiles(), time.Now(), b)
+		if step.IsZero() {
+			return a.drop(ctx, empty...)
+		}
+		if err := a.drop(ctx, step.Drop); err != nil {
+			return err
 		}
 	}
 }
@@ -51,12 +89,10 @@ func (c *checkpointer) age(ctx context.Context) error {
 
 func (c *checkpointer) ageOnce(ctx context.Context) (done bool, _ error) {
 	a := c.archive
-	select {
-	case a.changer <- struct{}{}:
-		defer func() { <-a.changer }()
-	case <-ctx.Done():
-		return true, ctx.Err()
+	if err := a.changer.Acquire(ctx, 1); err != nil {
+		return true, err
 	}
+	defer a.changer.Release(1)
 	step := retention.Age(a.ownFiles(), time.Now(), c.spare())
 	if step.IsZero() {
 		return true, nil
