@@ -205,6 +205,7 @@ func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
 	n.members = member.New(member.Config{
 		Self: cfg.Node, Started: n.started, Store: n.db, Index: n.hub, Peers: n.mesh.Peers, Known: source.All,
 		Expired: n.expiry.Expired, Retired: n.expiry.Retired,
+		LockedOut:  func(w fleet.Worker) bool { return cfg.Identity.IsLockedOut(string(cfg.Region), string(w)) },
 		Unwritable: func() []fleet.Worker { return n.unwritable.Workers() },
 		Behind:     func() map[record.Node]uint64 { return n.runner.Stats().Behind },
 		Tick:       n.probes.Tick, Logger: n.log, Metrics: cfg.Registry,

@@ -17,9 +17,6 @@
 // its subject. A process with such a certificate has "joined". Everything below applies only to
 // processes that have joined. The others follow only revocations.
 //
-// X.key holds the new key followed by the previous one, so key and certificate match even after a
-// crash between the two writes. X.previous.pem holds the previous certificate.
-//
 // # Joining
 //
 // A token contains a 160-bit secret, up to five global nodes, and the fingerprint of the CA. The
@@ -48,44 +45,11 @@
 // addresses repeat and change. It has only those DNS names that a token or an operator has granted. A
 // member without a grant keeps the names of its last certificate. Grants are rows of their own.
 //
-// # Renewal
+// # Renewal and revocation
 //
-// A certificate is valid for 90 days, unless --ttl set another lifetime. A process renews it after
-// a third of the lifetime plus up to a fifteenth, so a fleet runs for at least 54 days without any
-// global node. A process also renews when the issuing key was replaced, or its own address has
-// changed. After a failure it backs off, up to a minute.
-//
-// It accepts the new certificate only if all of this holds:
-//
-//   - The certificate has the same identity and host key, and comes from a CA that the process
-//     trusts.
-//   - By the process's own clock, it is valid and not yet due for renewal.
-//   - It comes from a later issuing key, or from the same key and expires no sooner than the
-//     current certificate.
-//
-// If the certificate is not yet valid after a clock correction, the process goes back to the
-// previous one. A global node whose own certificate is not valid signs a new one for itself. Any
-// other process with an expired certificate needs a token.
-//
-// # What a process learns
-//
-// Each process follows one global node, and switches to another within an hour. A global node
-// follows itself. The process saves what it receives in X.learned.json. An edge that reaches no
-// global node gets the addresses of routers from the routers that it knows.
-//
-//   - Addresses of global nodes, routers and seeds. The process uses its configured addresses,
-//     minus those that were removed from the fleet, plus the learned ones. An empty list changes
-//     nothing. To reach the issuer, it always tries the configured addresses too.
-//   - Revocations. The process verifies the signature, stores the revocation, and closes the
-//     connections to that peer. A region receives the revocations of its own nodes, and those of
-//     global nodes, routers, edges and operators.
-//   - The list of CAs. The process replaces its file tls.ca if the list is newer, is signed by a CA
-//     in that file, and includes the CA of the process's own certificate. It then closes the
-//     connections that depend on a removed CA.
-//
-// A revocation names an identity and a host key. For a certificate that the issuer did not create,
-// it names only the identity. It then applies to every such certificate with that name, including
-// later ones.
+// Package internal/serve/join/renewal says when a process renews, and what it learns from the issuer.
+// A worker is locked out from an operator's revocation until another host with its name starts. Nodes
+// and catalogs then give its machines no traffic. An operator's tokens end with the operator.
 //
 // # The list of hosts
 //
@@ -105,7 +69,8 @@
 // The shard also has one row for each operator who has called [Issuer.ListOperators]. It grants nothing. It
 // only lets commands notice a misspelt name, and a fleet with a single operator.
 //
-// A member that is missing from the shard is added again at its next call.
+// A member that is missing from the shard is added again at its next call. During a rebuild, processes
+// also return the revocations that operators have signed.
 // docs/runbooks/global-gone.md says how to restore the rest.
 //
 // This package is not a supported API: any release may change it.

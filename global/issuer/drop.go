@@ -76,9 +76,11 @@ func (s *Issuer) longExpired() (out []member) {
 }
 
 // expiredBefore reports whether all certificates of a member had expired at a time. A revoked one may have
-// renewed without a record just before. The end of a hand-made certificate is unknown.
+// renewed without a record just before. The end of a hand-made certificate is unknown. The revocation of
+// a permanent worker lasts until it leaves, because it keeps the traffic from its machines.
 func (m member) expiredBefore(t time.Time, ttl time.Duration) bool {
-	return m.Host != "" && m.info.GetExpiresUnixMs() < t.UnixMilli() && m.revokedAt.Add(ttl).Before(t)
+	mayHaveMachines := m.ID.Role == identity.Node && m.isRevokedByOperator() && !m.removed && !m.shortLived
+	return !mayHaveMachines && m.Host != "" && m.info.GetExpiresUnixMs() < t.UnixMilli() && m.revokedAt.Add(ttl).Before(t)
 }
 
 // limitedTokens returns the ids of the tokens whose uses still decide who may join. Their rows stay: the

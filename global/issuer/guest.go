@@ -24,7 +24,7 @@ func (s *Issuer) FollowRevocations(
 	}
 	return s.serveGuest(stream.Context(), m, func(r *issuerv1.FollowResponse) error {
 		return stream.Send(&issuerv1.FollowRevocationsResponse{
-			Globals: r.GetDirections().GetGlobals(), Revocations: r.GetRevocations(),
+			Globals: r.GetDirections().GetGlobals(), Revocations: r.GetRevocations(), LockedOut: r.GetLockedOut(),
 		})
 	})
 }
@@ -45,7 +45,7 @@ func (s *Issuer) serveGuest(ctx context.Context, m member, send func(*issuerv1.F
 	defer done()
 	return s.sendViews(ctx, m, func(r *issuerv1.FollowResponse) error {
 		return send(&issuerv1.FollowResponse{
-			Directions: &issuerv1.Directions{Globals: r.GetDirections().GetGlobals()}, Revocations: r.GetRevocations(),
+			Directions: &issuerv1.Directions{Globals: r.GetDirections().GetGlobals()}, Revocations: r.GetRevocations(), LockedOut: r.GetLockedOut(),
 		})
 	})
 }

@@ -68,7 +68,9 @@ func New(cfg Config) *Issuer {
 	}
 	r := newRegistry(cfg.Identity.Authorities)
 	q := newQuotas()
-	return &Issuer{cfg: cfg, registry: r, views: newViews(cfg, r, q), quotas: q, guests: newQuotas(), turn: make(chan struct{}, 1)}
+	s := &Issuer{cfg: cfg, registry: r, quotas: q, guests: newQuotas(), turn: make(chan struct{}, 1)}
+	s.views = newViews(cfg, r, q, s.IsRebuilding)
+	return s
 }
 
 // Apply takes a stored row. rank orders the versions of one row.

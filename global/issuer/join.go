@@ -126,7 +126,7 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 // before does not use it again.
 func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse {
 	a := s.registry.currentAuthority()
-	switch state := stateOf(t, a, s.cfg.Now()); {
+	switch state := s.stateOf(t, a, s.cfg.Now()); {
 	case state == stateRevoked:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", another(t))
 	case a.issuing == "": // another global node may have the list
@@ -135,7 +135,7 @@ func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse 
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED,
 			"the token expired when the fleet's CA was replaced: %s", another(t))
 	case state == stateExpired:
-		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s: %s",
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s (--ttl sets how long one lasts): %s",
 			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), another(t))
 	case state == stateUsed && !s.registry.has(useRow(t.GetId(), m.Holder)):
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_USED,

@@ -60,7 +60,12 @@ func (r *registry) operatorExpiries() map[string]int64 {
 // admitters returns the operators who created the tokens that each holder has used, by the holder's key.
 func (r *registry) admitters() map[string][]string {
 	used := r.tokensByUser()
-	creators := r.tokenCreators()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	creators := map[string]string{} // by the token's id
+	for _, t := range r.tokens {
+		creators[t.GetId()] = t.GetCreatedBy()
+	}
 	out := make(map[string][]string, len(used))
 	for holder, ids := range used {
 		var names []string
@@ -71,17 +76,6 @@ func (r *registry) admitters() map[string][]string {
 		}
 		slices.Sort(names)
 		out[holder] = slices.Compact(names)
-	}
-	return out
-}
-
-// tokenCreators returns the operator who created each token, by the token's id.
-func (r *registry) tokenCreators() map[string]string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	out := make(map[string]string, len(r.tokens))
-	for _, t := range r.tokens {
-		out[t.GetId()] = t.GetCreatedBy()
 	}
 	return out
 }

@@ -5,11 +5,17 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
 // rebuildRow exists from the loss of all global disks until an operator finishes the rebuild. No
-// process can tell when that is: only the lost disks listed all regions, drains and revocations.
+// process can tell when that is: only the lost disks listed all regions and drains.
 var rebuildRow = Row{Kind: kindRebuild}
 
 // HasLostKey reports whether the fleet has no issuing key, although one has signed the certificate of
@@ -52,6 +58,34 @@ func (s *Issuer) NoteEmptyList(ctx context.Context) {
 	if err := s.BeginRebuild(ctx); err != nil { // the first report of a region tries again
 		s.cfg.Logger.Warn("cannot record that the list of regions was lost", "err", err)
 	}
+}
+
+// ReturnRevocations implements issuerv1.IssuerServiceServer. A process can invent no operator's signature,
+// but it could sign for invented hosts. A revoked operator's key may be stolen, so only the roles that
+// a region cannot influence may return what that operator has signed.
+func (s *Issuer) ReturnRevocations(ctx context.Context, in *issuerv1.ReturnRevocationsRequest) (*issuerv1.ReturnRevocationsResponse, error) {
+	caller, err := s.joinedCaller(ctx)
+	if err != nil || !s.IsRebuilding() {
+		return &issuerv1.ReturnRevocationsResponse{}, err
+	}
+	if len(in.GetRevocations()) > renewal.MaxReturned {
+		return nil, status.Errorf(codes.InvalidArgument, "the request has more than %d revocations", renewal.MaxReturned)
+	}
+	isCentral := caller.ID.Role == identity.Global || caller.ID.Role == identity.Router
+	var rows []Row
+	for _, one := range in.GetRevocations() {
+		h, _ := signed.Subject(one) // checkRevocationRow reports the error
+		if len(one.GetHostKey()) > 0 || s.registry.member(h).isRevokedByOperator() || !isCentral && s.revokedSigner(one) != "" {
+			continue
+		}
+		if row := newRow(kindRevocation, keyOf(h), one); s.checkRevocationRow(row) == nil {
+			rows = append(rows, row)
+		}
+	}
+	if len(rows) > 0 {
+		err = s.put(ctx, rows...)
+	}
+	return &issuerv1.ReturnRevocationsResponse{}, err
 }
 
 // FinishRebuild implements issuerv1.IssuerServiceServer.

@@ -55,6 +55,10 @@ func (m member) isLive(now time.Time) bool {
 	return m.revocation == nil && m.info.GetExpiresUnixMs() > now.UnixMilli()
 }
 
+func (m member) isRevokedByOperator() bool {
+	return m.revocation != nil && len(m.revocation.GetHostKey()) == 0
+}
+
 // group is the members of one region, or of one other role.
 type group struct {
 	role   identity.Role

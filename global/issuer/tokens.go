@@ -20,7 +20,7 @@ const (
 	stateActive  = "active"
 	stateExpired = "expired"
 	stateUsed    = "used"
-	stateRevoked = "revoked" // it is stored; the others are computed
+	stateRevoked = "revoked" // it may be stored; the others are computed
 )
 
 const (
@@ -31,16 +31,25 @@ const (
 
 // stateOf returns the state of a token. No token outlasts its authority, because the thief of a global
 // node may have stored one.
-func stateOf(t *issuerv1.Token, a authority, now time.Time) string {
+func (s *Issuer) stateOf(t *issuerv1.Token, a authority, now time.Time) string {
 	switch {
 	case t.GetState() == stateRevoked:
 		return stateRevoked
 	case now.UnixMilli() >= t.GetExpiresUnixMs(), t.GetAuthority() != a.issuing:
 		return stateExpired
+	case s.hasLostCreator(t):
+		return stateRevoked
 	case t.GetMaxUses() > 0 && t.GetUses() >= t.GetMaxUses():
 		return stateUsed
 	}
 	return stateActive
+}
+
+// hasLostCreator reports whether a token has ended with its operator. The token of an autoscaling group
+// has not, unless a global node made it after the revocation, of which it had not heard yet.
+func (s *Issuer) hasLostCreator(t *issuerv1.Token) bool {
+	m := s.registry.member(identity.Holder{ID: identity.ID{Fleet: s.fleet(), Role: identity.Operator, Name: t.GetCreatedBy()}})
+	return m.revocation != nil && (!t.GetShortLived() || t.GetCreatedUnixMs() > m.revokedAt.UnixMilli())
 }
 
 // CreateToken implements issuerv1.IssuerServiceServer.
@@ -126,7 +135,7 @@ func (s *Issuer) tokens() (active, others []*issuerv1.Token) {
 	a, now := s.registry.currentAuthority(), s.cfg.Now()
 	for _, hash := range s.registry.tokenHashes() {
 		t := s.registry.token(hash)
-		if t.State = stateOf(t, a, now); t.GetState() == stateActive {
+		if t.State = s.stateOf(t, a, now); t.GetState() == stateActive {
 			active = append(active, t)
 		} else {
 			others = append(others, t)

@@ -37,33 +37,34 @@ type view struct {
 // leaves its view in place, and so sends its members nothing. Safe for concurrent use.
 type views struct {
 	// Set by newViews, then constant.
-	cfg      Config
-	registry *registry
-	quotas   *quotas
-	stale    chan struct{} // of size 1: a row has changed that may concern all groups
-	joined   chan struct{} // of size 1: changed is not empty
+	cfg        Config
+	registry   *registry
+	quotas     *quotas
+	rebuilding func() bool
+	stale      chan struct{} // of size 1: a row has changed that may concern all groups
+	joined     chan struct{} // of size 1: changed is not empty
 
 	mu      sync.Mutex // guards the fields below
 	all     map[group]*view
 	changed map[group]bool // regions whose members have changed since the last rebuild
 }
 
-func newViews(cfg Config, r *registry, q *quotas) *views {
+func newViews(cfg Config, r *registry, q *quotas, rebuilding func() bool) *views {
 	return &views{
-		cfg: cfg, registry: r, quotas: q, stale: make(chan struct{}, 1), joined: make(chan struct{}, 1),
+		cfg: cfg, registry: r, quotas: q, rebuilding: rebuilding, stale: make(chan struct{}, 1), joined: make(chan struct{}, 1),
 		all: map[group]*view{}, changed: map[group]bool{},
 	}
 }
 
 func (v *views) invalidate() { wakeup.Send(v.stale) }
 
-// rowChanged has the views rebuilt that a row concerns. The join of a node concerns only its region, and
-// that of an edge nobody.
+// rowChanged has the views rebuilt that a row concerns. The join of a node concerns only its region, unless
+// its name is locked out. That of an edge concerns nobody.
 func (v *views) rowChanged(row Row) {
 	h, _ := holderOf(row.Key) // other keys have no role
 	switch g := groupOf(h.ID); {
 	case row.Kind == kindUse, row.Kind == kindGrant, row.Kind == kindMember && g.role == identity.Client:
-	case row.Kind == kindMember && g.role == identity.Node:
+	case row.Kind == kindMember && g.role == identity.Node && !v.cfg.Identity.IsLockedOut(g.region, h.ID.Name):
 		v.mu.Lock()
 		v.changed[g] = true
 		v.mu.Unlock()
@@ -157,7 +158,7 @@ func (v *views) replace(g group, before, after *view) {
 func (v *views) build(g group, revoked []member) *view {
 	a := v.registry.currentAuthority()
 	gateways := v.gatewaysOf(g)
-	head := &issuerv1.FollowResponse{Directions: v.directions(g), Trust: a.signed}
+	head := &issuerv1.FollowResponse{Directions: v.directions(g), Trust: a.signed, Rebuilding: v.rebuilding()}
 	out := &view{head: head, gateways: gateways, replaced: make(chan struct{})}
 	if a.key != nil {
 		out.head.Issuer = identity.Fingerprint(a.key.Certificate())
@@ -167,7 +168,29 @@ func (v *views) build(g group, revoked []member) *view {
 			out.revoked = append(out.revoked, m)
 		}
 	}
+	head.LockedOut = v.lockedOut(out.revoked)
 	return out
+}
+
+// lockedOut returns the sorted paths of the workers that an operator has revoked, unless another host with
+// the name has started. Their machines get no traffic.
+func (v *views) lockedOut(revoked []member) (paths []string) {
+	owners := map[group]map[string]member{}
+	isWaiting := func(m member) bool { return m.revocation == nil && m.info.GetUnstarted() }
+	for _, m := range revoked {
+		g := groupOf(m.ID)
+		if g.role != identity.Node || !m.isRevokedByOperator() {
+			continue
+		}
+		if owners[g] == nil {
+			owners[g] = v.registry.owners(g, v.cfg.Now(), isWaiting)
+		}
+		if owners[g][m.ID.Name].revocation != nil {
+			paths = append(paths, g.region+"/"+m.ID.Name)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // revoked returns the revoked members whose certificates may still be valid, in the order of their

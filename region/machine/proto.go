@@ -41,7 +41,10 @@ func ReuseProto(out *regionv1.Machine, m table.Machine, v claim.Verdict, f Facts
 	if m.State != claim.Ended && IsDrained(m.Metadata) {
 		why = append([]string{WhyDrained}, why...)
 	}
-	if f.DisplacedBy != "" {
+	if f.Node == evidence.NodeRevoked && m.State != claim.Ended {
+		f.DisplacedBy = m.ID // readers drop a displaced machine at once, and until its worker confirms it
+		why = append([]string{evidence.WhyRevoked}, why...)
+	} else if f.DisplacedBy != "" {
 		why = append([]string{fmt.Sprintf("it is displaced: nothing confirms that it runs, and machine %s has its address and port now", f.DisplacedBy)}, why...)
 	}
 	if f.CopyOf != "" {

@@ -44,7 +44,7 @@ func (x *index) hostOf(w fleet.Worker) apphealth.Host {
 	if w == trait.SharedWorker && x.replicas.Shown() != "" {
 		node = x.sharedFacts.Node
 	}
-	return apphealth.Host{Down: node == evidence.NodeDown, Retired: node == evidence.NodeExpired || x.drains[w].IsDraining(x.workers[w].Draining())}
+	return apphealth.Host{Down: node == evidence.NodeDown, Retired: node >= evidence.NodeExpired || x.drains[w].IsDraining(x.workers[w].Draining())}
 }
 
 // isFailing reads a row of fleet_health, which is nil if it was deleted.

@@ -350,7 +350,7 @@ func (h *Hub) SetSuspects(now map[fleet.Worker]evidence.Node) {
 
 func (h *Hub) setSuspect(w fleet.Worker, state evidence.Node, wake wakeups) {
 	was := h.suspects[w]
-	if was == evidence.NodeExpired || state == evidence.NodeExpired {
+	if max(was, state) >= evidence.NodeExpired {
 		for _, k := range h.machineIndex.WorkerKeys(w) {
 			if app, ok := h.machineIndex.AppOf(k); ok {
 				h.changedApps[app] = true

@@ -223,6 +223,8 @@ func hashSuspect(w fleet.Worker, state evidence.Node) uint64 {
 		return xxh3.HashString(string(w) + " unwritable")
 	case evidence.NodeExpired:
 		return xxh3.HashString(string(w) + " expired")
+	case evidence.NodeRevoked:
+		return xxh3.HashString(string(w) + " revoked")
 	}
 	return xxh3.HashString(string(w))
 }

@@ -47,6 +47,7 @@ type Client struct {
 
 	// Used by Run, and by New before it.
 	core       *core.Core
+	lockedOut  <-chan struct{} // closed when readLockedOut is due
 	journal    journal
 	staleSince time.Time // when the content was last current; zero while it is
 	answered   bool      // a router has sent a message to this process, or the catalog was direct
@@ -73,6 +74,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.TLS = source.Client(identity.HasRole(source.ID().Fleet, identity.Router))
 		cfg.HomeTLS = source.Client(identity.HasRole(source.ID().Fleet, identity.Node, identity.Gateway))
 		cfg.Guard = guardBoth(source, cfg.Guard)
+		cfg.LockedOut = source.LockedOut
 	}
 	cfg.HomeTLS = cmp.Or(cfg.HomeTLS, cfg.TLS)
 	cfg.TLS = verifyRouters(cfg.TLS)
@@ -86,6 +88,7 @@ func New(cfg Config) (*Client, error) {
 	if source != nil {
 		c.revoked = revocation.Open(revocation.Config{Identity: source, Dir: cfg.Dir, Logger: cfg.Logger})
 	}
+	c.readLockedOut()
 	c.core.KeepMetadata = cfg.Metadata
 	c.core.Place = cfg.place()
 	c.core.TryRows(trial.Config{Checks: cfg.checks(), Within: cfg.AliveWithin, Random: rand.N[time.Duration]})
@@ -108,6 +111,14 @@ func New(cfg Config) (*Client, error) {
 		c.load()
 	}
 	return c, nil
+}
+
+func (c *Client) readLockedOut() {
+	if c.cfg.LockedOut != nil {
+		var workers []string
+		workers, c.lockedOut = c.cfg.LockedOut()
+		c.core.SetLockedOut(workers)
+	}
 }
 
 // Apps returns the names of all apps of which something is known, sorted.

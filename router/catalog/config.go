@@ -121,6 +121,10 @@ type Config struct {
 	// disconnect, which does not block, when it no longer trusts that chain. The catalog calls
 	// release when the connection has ended. Guard may be nil.
 	Guard func(chain []*x509.Certificate, disconnect func()) (release func())
+
+	// LockedOut returns the sorted REGION/NAME of the workers whose hosts are revoked, and a channel that is
+	// closed at the next change. Only a proxy that sets TLS has a use for it. It may be nil.
+	LockedOut func() (workers []string, changed <-chan struct{})
 }
 
 func (c Config) validate() error {

@@ -95,6 +95,8 @@ func (d *driver) run(ctx context.Context) {
 		case <-renewed:
 			renewed = c.identityChanged()
 			wakeup.Send(c.reported)
+		case <-c.lockedOut:
+			c.readLockedOut()
 		case <-expire.C:
 			d.expire()
 		case e := <-c.home.events:

@@ -193,7 +193,7 @@ func (e *Edge) openCatalog() (err error) {
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
 		Loaded: e.loaded, Settings: e.explainSettings, Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
 		OnHang:     func() {}, // the proxy is another process, and an alarm says that it hangs
-		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
+		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard, LockedOut: cfg.Identity.LockedOut,
 		Routes: e.routes, Domains: cfg.Proxy.Domains, MaxForeignRoutes: cfg.Proxy.ForeignLimit(),
 		Home: cfg.Home, Failover: cfg.Failover, PrivateNetworks: cfg.PrivateNetworks, HomeNodes: cfg.HomeNodes,
 		ProbeMachines: cfg.ProbeMachines, NoProbes: cfg.NoProbes,

@@ -27,8 +27,8 @@ var rebuildRows = []Row{
 		},
 		Steps: []Step{
 			{Text: "Add no new node to a missing region. If regions, routers or edges are missing, run this on each of their hosts", Command: firebreak("join", "--global", "{address}")},
-			{Text: "Repeat each 'revoke', 'drain' or 'leave' of a region, 'region set', 'route accept' and 'route remove' that should still apply, and replace your join tokens."},
-			{Text: "New hosts accept revoked operators and readers until then. Surviving hosts list them in ROLE.learned.json, beside their certificates."},
+			{Text: "Repeat each 'drain' or 'leave' of a region, 'region set', 'route accept' and 'route remove' that should still apply, and replace your join tokens."},
+			{Text: "Surviving hosts return their revocations while this alarm lasts, so wait until they are back."},
 			{Text: "When nothing is missing, or if this fleet is new", Command: firebreak("global", "finish-rebuild")},
 		},
 	},

@@ -69,6 +69,7 @@ const (
 	NodeRestarting      // it has stopped in an orderly way, and is expected back
 	NodeDown            // it is dead, or its restart takes too long
 	NodeExpired         // it is down, and its short-lived host is not expected back
+	NodeRevoked         // it is down, and an operator has revoked its host
 )
 
 // Judge returns the worst finding that the evidence supports.
@@ -92,10 +93,10 @@ func Judge(e Evidence) Finding {
 	return None
 }
 
-// isDead reports whether the machine has lost its address, so that whoever answers there may be another app.
+// isDead reports whether the machine has lost its address, so that whoever answers there may be another app, or a thief.
 func (e Evidence) isDead() bool {
 	switch {
-	case e.BootOver, e.RefusedAfterSilence, e.ShortLived && e.Unreachable >= patience.Vanished:
+	case e.BootOver, e.Node == NodeRevoked, e.RefusedAfterSilence, e.ShortLived && e.Unreachable >= patience.Vanished:
 		return true
 	case e.Silence == NoSilence: // its worker knows better than the evidence below
 		return false

@@ -47,13 +47,18 @@ var rows = [...]row{
 	Dead:        {"dead", Gone, "the edge has seen its address dead, and its worker has not confirmed it since"},
 }
 
-// WhyUnwritable is the reason for a machine whose node cannot write.
-const WhyUnwritable = "its node cannot write"
+// The reasons for a machine whose node cannot write, or is revoked.
+const (
+	WhyUnwritable = "its node cannot write"
+	WhyRevoked    = "its host is revoked"
+)
 
 // Reason describes the finding of some evidence for operators, and names its cause where the finding has several.
 func Reason(e Evidence) string {
 	found := Judge(e)
 	switch {
+	case e.Node == NodeRevoked:
+		return WhyRevoked
 	case e.BootOver:
 		return "its host has rebooted or is shutting down"
 	case found == Dead && e.Taken:

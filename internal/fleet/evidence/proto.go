@@ -28,6 +28,8 @@ func OfTraits(m *regionv1.Machine, traits *trait.Traits) Evidence {
 
 func nodeOf(m *regionv1.Machine) Node {
 	switch {
+	case m.GetDisplacedBy() != "" && m.GetDisplacedBy() == m.GetId():
+		return NodeRevoked
 	case m.GetExpired():
 		return NodeExpired
 	case m.GetUnwritable():

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -60,6 +61,31 @@ func (s *Source) SetRevoked(revoked map[Holder]bool) {
 			s.closeGuarded(g, ErrRevoked)
 		}
 	}
+}
+
+type lockedOut struct {
+	workers  []string
+	replaced chan struct{}
+}
+
+// SetLockedOut replaces the result of LockedOut.
+func (s *Source) SetLockedOut(workers []string) {
+	if !slices.Equal(workers, s.lockedOut.Load().workers) {
+		close(s.lockedOut.Swap(&lockedOut{workers, make(chan struct{})}).replaced)
+	}
+}
+
+// LockedOut returns the sorted REGION/NAME of the workers whose last host is revoked, and a channel that is
+// closed when they change. A revocation alone does not tell that: another host may have joined with the name.
+func (s *Source) LockedOut() ([]string, <-chan struct{}) {
+	l := s.lockedOut.Load()
+	return l.workers, l.replaced
+}
+
+// IsLockedOut reports whether LockedOut has a worker.
+func (s *Source) IsLockedOut(region, worker string) bool {
+	_, found := slices.BinarySearch(s.lockedOut.Load().workers, region+"/"+worker)
+	return found
 }
 
 // IsRevoked reports whether the process has learned that its own certificate was revoked.

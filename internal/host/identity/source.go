@@ -58,7 +58,8 @@ type Source struct {
 	revoked  atomic.Pointer[map[Holder]bool]
 	guards   sync.Map // the keys are *guard, one for each open connection
 
-	following atomic.Bool // see SetFollowing
+	following atomic.Bool               // see SetFollowing
+	lockedOut atomic.Pointer[lockedOut] // never nil
 
 	reloads chan chan<- reloadResult // from Reload to Run
 
@@ -103,6 +104,7 @@ func Open(cfg Config) (*Source, error) {
 	}
 	changed := make(chan struct{})
 	s.changed.Store(&changed)
+	s.lockedOut.Store(&lockedOut{replaced: make(chan struct{})})
 	s.install(m)
 	s.logValidity()
 	return s, nil

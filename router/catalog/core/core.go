@@ -90,6 +90,7 @@ type Core struct {
 	work              int                                // see Work
 	lastTraits        traitCache
 	removals          map[string]int64 // see setRemovals
+	lockedOut         []string         // see SetLockedOut
 }
 
 type app struct {

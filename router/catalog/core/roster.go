@@ -104,7 +104,24 @@ func (ch chooser) decode(parts map[string]*part, regions censuses, claims int) (
 			asleep, _ = p.endpoints(slices.Grow(asleep, sleepers), flagAsleep, common, &addresses)
 		}
 		c.Probes.demote(ch.name, p, candidates[firstCandidate:])
+		if len(c.lockedOut) > 0 {
+			candidates = candidates[:firstCandidate+len(slices.DeleteFunc(candidates[firstCandidate:], c.isLockedOut))]
+			asleep = asleep[:firstAsleep+len(slices.DeleteFunc(asleep[firstAsleep:], c.isLockedOut))]
+		}
 		p.nameHosts(r.names, candidates[firstCandidate:], asleep[firstAsleep:])
 	}
 	return candidates, asleep
+}
+
+// SetLockedOut replaces the sorted REGION/NAME of the workers whose last host is revoked. Their machines get
+// no traffic, unless a node vouches for them. A region cannot say so itself once all its nodes are revoked.
+func (c *Core) SetLockedOut(workers []string) {
+	c.lockedOut = workers
+	c.regions.version++
+	c.changeAll()
+}
+
+func (c *Core) isLockedOut(e Endpoint) bool {
+	_, found := slices.BinarySearch(c.lockedOut, e.Region+"/"+e.Worker)
+	return found && (e.Suspect || e.Silent)
 }

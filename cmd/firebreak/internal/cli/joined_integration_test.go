@@ -180,7 +180,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	late := f.join("--role edge", "e2")
 	fleettest.Eventually(t, "a new host knows a revocation that was signed under the old authority", func() bool {
 		learned, _ := renewal.ReadLearned(late.files())
-		return slices.Contains(learned.Revoked, renewal.Revoked{Identity: "spiffe://acme/operator/gone"})
+		return slices.ContainsFunc(learned.Revoked, func(r renewal.Revoked) bool { return r.Identity == "spiffe://acme/operator/gone" })
 	})
 
 	f.lengthenCertificates(next) // so that no certificate expires without a global node

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,13 +28,14 @@ const revokeHelp = `Lock out a host, a colleague or a token. NAME is one of thes
 If NAME fits several of them, the command changes nothing, and prints a command
 for each. If a region is named like a role, write region/REGION/NAME.
 
-A host can join again with a token, so also revoke its token if that is still
-active. Its machines stay listed until you run 'firebreak leave NAME' or replace
-the host. A reader can be invited again.
+A host's machines lose their traffic within seconds. Its rows stay until you run
+'firebreak leave NAME'. It can join again with a token, so also revoke its token
+if that is still active. A reader can be invited again.
 
-For an operator or a token, the command lists the hosts and readers that it has
-admitted. They stay in the fleet, as do an operator's tokens and revocations.
-After a theft, follow docs/runbooks/stolen-key.md.
+An operator's tokens and invitations end too. If one is for short-lived hosts,
+you must choose with --autoscaling-tokens. For an operator or a token, the
+command lists the hosts and readers that it has admitted. They stay, as do an
+operator's revocations. After a theft, follow docs/runbooks/stolen-key.md.
 
 Operators, clients and some processes have manually issued certificates. Their
 revocation is permanent: every certificate that is ever issued manually for that
@@ -48,8 +50,8 @@ five minutes to notice the fleet's first issuing key. A Go proxy needs
 catalog.Config.Cert instead of Config.TLS. Commands, psql and Prometheus do not
 check revocations.
 
-Exits with 1 if --force is needed, with 2 if NAME is ambiguous, and with 3 if
-NAME is unknown.`
+Exits with 1 if --force or --autoscaling-tokens is needed, with 2 if NAME is
+ambiguous, and with 3 if NAME is unknown.`
 
 func revokeCommand(e *env) *cobra.Command {
 	var cfg tokenadmin.RevokeConfig
@@ -67,6 +69,8 @@ func revokeCommand(e *env) *cobra.Command {
 			switch {
 			case err != nil:
 				return err
+			case !slices.Contains([]string{"", "end", "keep"}, cfg.AutoscalingTokens):
+				return exit.Usagef("--autoscaling-tokens: want end or keep")
 			case hosts && target.Kind != tokenadmin.KindToken:
 				return exit.Usagef("--hosts applies only to a token: omit it")
 			case cfg.HandMade && target.Kind != tokenadmin.KindCertificate:
@@ -80,6 +84,7 @@ func revokeCommand(e *env) *cobra.Command {
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&hosts, "hosts", false, "for a token: also revoke every host that has used it")
+	c.Flags().StringVar(&cfg.AutoscalingTokens, "autoscaling-tokens", "", "for an operator: end or keep the tokens for short-lived hosts")
 	c.Flags().BoolVar(&cfg.HandMade, "hand-made", false,
 		"for a host that has joined: also permanently revoke the manually issued certificate that it had before")
 	c.Flags().BoolVar(&cfg.Force, "force", false,
@@ -157,7 +162,7 @@ func noteRemains(p *printer, r tokenadmin.Revoked) {
 			"replace the certificate authority: see 'firebreak authority --help'")
 	}
 	if id, _ := identity.Parse(r.Identity); r.Expected && id.Region != "" {
-		p.note("the fleet still expects the revoked node, and lists its machines; to remove both: firebreak leave %s --allow-shrink", r.Name)
+		p.note("its machines lose their traffic, and its rows stay; to remove the node and its rows: firebreak leave %s --allow-shrink", r.Name)
 	} else if r.Expected {
 		p.note("the fleet still expects the revoked process to run; to remove it: firebreak leave %s", r.Name)
 	}
@@ -169,7 +174,7 @@ already | true if the certificate had been revoked before
 hand_made | true if every manually issued certificate for this name is now rejected, permanently
 known | false if the fleet has no record of NAME, so NAME may be misspelled
 expected | true if the process is still in the roster, the list of processes that should run
-active_tokens | ids of the tokens that the host joined with and could use to join again, or that the operator created
+active_tokens | ids of the tokens that the host joined with and could use to join again, or that the operator created and that stay valid
 unaware | processes that may still accept the certificate: they did not join with a token, and do not report that they receive revocations. Go proxies never report that
 only_itself | true if only the revoked global node has stored the revocation: repeat the command when another global node answers
 `

@@ -71,6 +71,9 @@ func TestThePrintedCommandsEndTheAccessOfAStolenKey(t *testing.T) {
 	if says("w1")(got) || says("bob")(got) || says("warning")(got) {
 		t.Errorf("it names others than the thief's: %v", got)
 	}
+	if f.enroll(f.newHost("edge", "late"), spare) == nil {
+		t.Error("the thief's last token still admits a host")
+	}
 	f.follow(got)
 
 	f.ends(0, "revoke carol", "already revoked; no host or reader")
@@ -78,12 +81,32 @@ func TestThePrintedCommandsEndTheAccessOfAStolenKey(t *testing.T) {
 	eve.sees(isDenied, "host list")
 	f.holder(planted.files()).sees(isDenied, "machine list"+atOwn)
 	f.sees(func(o outcome) bool { return ok(o) && !says("m9")(o) }, "machine list"+atOwn)
-	if f.enroll(f.newHost("edge", "late"), spare) == nil {
-		t.Error("the thief's last token still admits a host")
-	}
 	bob.sees(ok, "host list")
 	f.sees(says("carol", "created token"), "events --since 7d")
 	f.isCalmWith(3)
+}
+
+func TestAnOperatorsAutoscalingTokensNeedAChoice(t *testing.T) {
+	f := newLastingFleet(t)
+	for name, choice := range map[string]string{"ann": "need new ones: ", "bea": "no thief can have them: "} {
+		operator := f.newOperator(name)
+		group, id := operator.newToken("--role edge --short-lived")
+		invitation := strings.Fields(operator.does("access invite guest-of-" + name).out)[3]
+		refused := f.ends(exit.Failed, "revoke operator/"+name, "nothing was revoked", id)
+		operator.does("token list")
+
+		got := f.does(commandAfter(t, refused.err, choice))
+		operator.sees(isDenied, "token list")
+		keeps := name == "bea"
+		if admits := f.enroll(f.newHost("edge", "of-"+name), group) == nil; admits != keeps || says(id)(got) != keeps {
+			t.Errorf("the group's token admits a host: %v, after %v", admits, got)
+		}
+		if f.enroll(f.newHost("edge", "guest-of-"+name+identity.ReaderSuffix), invitation) == nil {
+			t.Errorf("the invitation of %s still works", name)
+		}
+		f.ends(0, "revoke operator/"+name, "already revoked")
+	}
+	f.ends(exit.Usage, "revoke operator/ann --autoscaling-tokens both", "end or keep")
 }
 
 func TestRevokeTakesAnyNameThatMeansOneThing(t *testing.T) {

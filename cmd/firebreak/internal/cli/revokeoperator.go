@@ -32,6 +32,7 @@ func traceOperator(ctx context.Context, e *env, r tokenadmin.Revoked, name strin
 		return fmt.Errorf("%s, but the hosts and readers that it admitted could not be listed, so repeat the command: %w", revokedLine(r), err)
 	}
 	r.Known = trace.Seen
+	r.Tokens = trace.Active
 	out := revokedOperator{r, trace}
 	defer noteTrace(&e.printer, out)
 	return e.print(out, func() error { return printRevokedOperator(&e.printer, out) })
@@ -76,6 +77,9 @@ func noteTrace(p *printer, r revokedOperator) {
 	}
 	if !r.Seen {
 		return
+	}
+	if len(r.Tokens) == 0 {
+		p.note("none of this operator's tokens and invitations is valid any more")
 	}
 	if len(r.Untraced) > 0 {
 		p.note("warning: the global node does not know who admitted %s: check them in 'firebreak host list' and 'firebreak access list'",

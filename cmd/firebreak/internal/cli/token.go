@@ -31,16 +31,16 @@ func tokenCreateCommand(e *env) *cobra.Command {
 		Long: `Create a join token, and print the command with which a host joins, as a node of
 a region or in another role. That command is the only line on standard output.
 The token is a secret, and is shown only once. If the fleet does not have the
-region of new nodes yet, it is added.
+region of new nodes yet, it is added. Pipe the line into 'firebreak join -',
+because a host's other users can see the arguments of a command.
 
 With --role edge, --region is the home of the edges: they use other regions only
 for traffic that their home cannot serve. Without a home, a bad deploy in any
 region fails requests at the edge. The home is part of the edge's certificate, so
 only another token changes it.
 
-By default, a token for a region or for edges admits any number of hosts for 24
-hours. A token for a router admits one host. A token for a global node admits
-one host for an hour, because that host gets the key that issues certificates.
+By default, a token lasts an hour. One for a region or for edges admits any
+number of hosts, and one for a router or global node admits one host.
 
 Use --short-lived for region nodes or edges that come and go, as in an
 autoscaling group. Each gets a suffix to its name, so hostnames may repeat. It
@@ -90,7 +90,7 @@ replace.`,
 	f.StringVar(&order.Region, "region", "", "hosts join as nodes of this region; with --role edge, it is their home")
 	f.StringVar(&role, "role", "", "hosts join in this role: edge, router or global")
 	cmdflag.Offer(c, "role", "edge", "router", "global")
-	cmdflag.Positive(f, &order.TTL, "ttl", 0, "how long the token is valid (default 24h; 1h for a global node; 365d with --short-lived)")
+	cmdflag.Positive(f, &order.TTL, "ttl", 0, "how long the token is valid (default 1h; 365d with --short-lived)")
 	f.Uint32Var(&uses, "uses", 0,
 		"how many hosts may join; 0 for no limit (default: no limit; 1 for a router or global node)")
 	f.BoolVar(&order.ShortLived, "short-lived", false, "hosts get a suffix to their names, and expire when they are gone")
@@ -151,7 +151,7 @@ func describeToken(p *printer, t tokenadmin.Created) {
 	case t.MaxUses == 1:
 		hosts = "one " + kind
 	}
-	p.note("token %s admits %s to %s until %s; run this line as root on the joining host:", t.ID, hosts, placeOf(t),
+	p.note("token %s admits %s to %s until %s; on the joining host, pipe this line into 'firebreak join -' as root:", t.ID, hosts, placeOf(t),
 		utc(t.Expires))
 }
 

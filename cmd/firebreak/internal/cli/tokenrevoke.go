@@ -107,7 +107,7 @@ func printRevokedToken(p *printer, t revokedToken) error {
 		p.note("to revoke these hosts too: firebreak revoke %s --hosts", t.ID)
 		return err
 	}
-	p.note("the fleet still expects them, and lists their machines: 'firebreak leave NAME...' removes them")
+	p.note("their machines lose their traffic; the fleet expects the hosts until 'firebreak leave NAME...' removes them")
 	if strings.HasPrefix(t.Hosts[0].Name, "global/") {
 		p.note("their disks have the fleet's issuing key, so replace the certificate authority: see 'firebreak authority --help'")
 	}

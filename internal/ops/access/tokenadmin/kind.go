@@ -79,7 +79,7 @@ func askNamesakes(ctx context.Context, conn *client.Conn, name string) (n namesa
 	if n.tokens, err = listTokens(ctx, conn); err != nil {
 		return n, err
 	}
-	n.operators, err = operatorNames(ctx, conn, n.tokens)
+	n.operators, err = operatorNames(ctx, conn)
 	return n, err
 }
 

@@ -2,6 +2,7 @@ package tokenadmin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/spelling"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
@@ -24,7 +26,8 @@ type Trace struct {
 	Untraced   []string   `json:"untraced"`    // hosts and readers whose token is unknown
 	Similar    []string   `json:"similar"`     // unless Seen: the operators with a similar name
 
-	Seen bool `json:"-"` // the global nodes have a record of the operator
+	Seen   bool     `json:"-"` // the global nodes have a record of the operator
+	Active []string `json:"-"` // ids of the operator's tokens that still admit hosts
 }
 
 // Admitted is a host or reader that has used an operator's token, and has a valid certificate.
@@ -48,7 +51,7 @@ func TraceOperator(ctx context.Context, c *client.Client, name string) (out Trac
 		if err != nil {
 			return err
 		}
-		operators, err := operatorNames(ctx, conn, tokens)
+		operators, err := operatorNames(ctx, conn)
 		if err != nil {
 			return err
 		}
@@ -59,8 +62,35 @@ func TraceOperator(ctx context.Context, c *client.Client, name string) (out Trac
 	return out, err
 }
 
-// operatorNames returns the operators that a global node has seen. Some are stored only as the creator of a token.
-func operatorNames(ctx context.Context, conn *client.Conn, tokens []Token) (names []string, _ error) {
+// decideAutoscalingTokens ends or keeps an operator's tokens for short-lived hosts. The issuer ends all
+// others with the operator. It comes first, because the operator may be the caller.
+func (s subject) decideAutoscalingTokens(ctx context.Context, c *client.Client, cfg RevokeConfig) error {
+	tokens, err := ListTokens(ctx, c)
+	var ids []string
+	for _, t := range tokens {
+		if t.ShortLived && t.State == stateActive && t.CreatedBy == s.Name {
+			ids = append(ids, t.ID)
+		}
+	}
+	if cfg.AutoscalingTokens == "" && len(ids) > 0 && len(s.holders()) > 0 {
+		command := fleet.Command("revoke", s.path)
+		if cfg.Force {
+			command += " --force"
+		}
+		return fmt.Errorf("nothing was revoked, because autoscaling groups may need these tokens of %s: %s\n"+
+			"To end them too, so that the groups need new ones: %s --autoscaling-tokens end\n"+
+			"To keep them, if no thief can have them: %[3]s --autoscaling-tokens keep", s.path, alarm.Abbreviate(ids), command)
+	}
+	for _, id := range ids {
+		if err == nil && cfg.AutoscalingTokens == "end" {
+			_, err = RevokeToken(ctx, c, id)
+		}
+	}
+	return err
+}
+
+// operatorNames returns the operators that a global node has seen.
+func operatorNames(ctx context.Context, conn *client.Conn) (names []string, _ error) {
 	reply, err := conn.Issuer().ListOperators(ctx, &issuerpb.ListOperatorsRequest{})
 	if err != nil && status.Code(err) != codes.FailedPrecondition {
 		return nil, err
@@ -68,15 +98,12 @@ func operatorNames(ctx context.Context, conn *client.Conn, tokens []Token) (name
 	for _, o := range reply.GetOperators() {
 		names = append(names, o.GetName())
 	}
-	for _, t := range tokens {
-		names = append(names, t.CreatedBy)
-	}
 	return names, nil
 }
 
 // trace is TraceOperator for members that are sorted by age, the oldest first.
 func trace(name string, operators []string, tokens []Token, members []Member, now time.Time) Trace {
-	out := Trace{Admitted: []Admitted{}, KeyHolders: []string{}, Untraced: []string{}, Similar: []string{}}
+	out := Trace{Admitted: []Admitted{}, KeyHolders: []string{}, Untraced: []string{}, Similar: []string{}, Active: []string{}}
 	out.Seen = slices.Contains(operators, name)
 	if !out.Seen {
 		out.Similar = spelling.Near(name, operators, maxSimilar)
@@ -84,6 +111,9 @@ func trace(name string, operators []string, tokens []Token, members []Member, no
 	creators := map[string][]string{} // for a member whose use of its token has no stored row
 	for _, t := range tokens {
 		creators[t.ID] = []string{t.CreatedBy}
+		if t.CreatedBy == name && t.State == stateActive {
+			out.Active = append(out.Active, t.ID)
+		}
 	}
 	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.HasJoined() })
 	for i, m := range slices.Backward(members) {

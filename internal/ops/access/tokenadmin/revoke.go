@@ -31,6 +31,8 @@ type Revoked struct {
 type RevokeConfig struct {
 	Force    bool // also revoke the last of a kind, the caller itself, and a process that nobody knows
 	HandMade bool // for a host that has joined: also revoke its certificates that the issuer did not make
+
+	AutoscalingTokens string // for an operator who has some: end or keep
 }
 
 // Revoke revokes all certificates of a name.
@@ -43,6 +45,11 @@ func Revoke(ctx context.Context, c *client.Client, name string, cfg RevokeConfig
 		return Revoked{}, notFound(keyLostText, s.path)
 	}
 	s.handMade = s.handMade || cfg.HandMade
+	if s.Role == identity.Operator {
+		if err := s.decideAutoscalingTokens(ctx, c, cfg); err != nil {
+			return Revoked{}, err
+		}
+	}
 	out, err := s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: cfg.Force})
 	if err == nil && s.Role == identity.Global && !out.OnlySelf {
 		s.awaitShunned(ctx, c)
@@ -87,8 +94,9 @@ func (s subject) revoke(ctx context.Context, c *client.Client, options *issuerpb
 		Name: s.path, Identity: s.ID.String(), Already: len(holders) == 0, HandMade: s.handMade,
 		Known: s.listed, Expected: s.process.ID == s.ID, Tokens: []string{}, Unaware: []string{},
 	}
-	if n := len(s.members); options.GetLeave() && n > 0 && s.members[n-1].Revoked {
-		holders = append(holders, s.members[n-1].Holder) // the issuer stores a departure only with a revocation
+	// The issuer stores a departure only with a revocation. A thief's revocation of its own host takes no traffic.
+	if n := len(s.members); n > 0 && s.members[n-1].Revoked && (options.GetLeave() || len(s.members[n-1].proof.GetHostKey()) > 0) {
+		holders = append(holders, s.members[n-1].Holder)
 	}
 	for _, e := range s.roster {
 		if e.Answers && !e.Joined && !e.Certificate.GetFollowsRevocations() && e.ID != s.ID && signed.Concerns(e.ID, identity.Holder{ID: s.ID}) {
@@ -110,7 +118,7 @@ func (s subject) revoke(ctx context.Context, c *client.Client, options *issuerpb
 	return out, err
 }
 
-// activeTokens returns the ids of the tokens that the subject has joined with or created, and that still admit hosts.
+// activeTokens returns the ids of the tokens that the subject has joined with, and that still admit hosts.
 func (s subject) activeTokens(tokens []Token) []string {
 	ids := []string{}
 	members := slices.DeleteFunc(slices.Clone(s.members), func(m Member) bool { return m.Revoked }) // not its predecessors
@@ -118,8 +126,7 @@ func (s subject) activeTokens(tokens []Token) []string {
 		members = s.members // the revocation is repeated
 	}
 	for _, t := range tokens {
-		created := s.Role == identity.Operator && t.CreatedBy == s.Name
-		if t.State == stateActive && (created || slices.ContainsFunc(members, func(m Member) bool { return m.Token == t.ID })) {
+		if t.State == stateActive && slices.ContainsFunc(members, func(m Member) bool { return m.Token == t.ID }) {
 			ids = append(ids, t.ID)
 		}
 	}

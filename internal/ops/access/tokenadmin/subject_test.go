@@ -93,12 +93,12 @@ func TestANameMeansOneIdentityOrNone(t *testing.T) {
 
 func TestTokensThatGiveMoreAwayAreMoreLimited(t *testing.T) {
 	for order, want := range map[*Order]string{
-		{Role: config.RoleRegion}:                    "24h 0",
-		{Role: config.RoleEdge}:                      "24h 0",
-		{Role: config.RoleRouter}:                    "24h 1",
+		{Role: config.RoleRegion}:                    "1h 0",
+		{Role: config.RoleEdge}:                      "1h 0",
+		{Role: config.RoleRouter}:                    "1h 1",
 		{Role: config.RoleGlobal}:                    "1h 1",
-		{Role: config.RoleRegion, Replace: "w1"}:     "24h 1",
-		{Role: config.RoleRouter, Uses: new(uint32)}: "24h 0",
+		{Role: config.RoleRegion, Replace: "w1"}:     "1h 1",
+		{Role: config.RoleRouter, Uses: new(uint32)}: "1h 0",
 	} {
 		r := order.request()
 		if got := fmt.Sprintf("%dh %d", r.GetTtlMs()/3600_000, r.GetMaxUses()); got != want {

@@ -64,7 +64,7 @@ type Order struct {
 	Role    config.Role
 	Region  string        // for the role region only
 	Home    string        // for the role edge only; may be empty
-	TTL     time.Duration // zero means 24h; 1h for a global node; a year with ShortLived
+	TTL     time.Duration // zero means an hour; a year with ShortLived
 	Uses    *uint32       // zero for no limit; nil means no limit for regions and edges, and 1 otherwise
 	Name    string        // the only name that may join; empty for any
 	Replace string        // a name whose holders are revoked; only that name may join, once
@@ -79,10 +79,7 @@ type Order struct {
 }
 
 func (o Order) request() *issuerpb.CreateTokenRequest {
-	ttl, uses := 24*time.Hour, uint32(0)
-	if o.Role == config.RoleGlobal { // its holder gets the issuing key
-		ttl = time.Hour
-	}
+	ttl, uses := time.Hour, uint32(0)
 	if o.ShortLived { // it stays in a launch template
 		ttl = 365 * 24 * time.Hour
 	}

@@ -44,7 +44,6 @@ func (b *book) configured() []string { return slices.Concat(b.cfg.Globals, b.cfg
 
 // set makes the process use l, and has it saved.
 func (b *book) set(l Learned) {
-	l.Revoked = revocation.Trim(l.Revoked, revocation.MaxEntries)
 	encoded := l.encode()
 	if bytes.Equal(encoded, b.encoded) {
 		return
@@ -61,6 +60,7 @@ func (b *book) publish(l Learned) {
 		b.cfg.Identity.SetRevoked(b.revoked)
 		b.metrics.revoked.Set(float64(len(b.revoked)))
 	}
+	b.cfg.Identity.SetLockedOut(l.LockedOut)
 	b.learned = l
 	b.globals.set(l.inUse(b.cfg.Globals, l.Globals))
 	b.routers.set(l.inUse(b.cfg.Routers, l.Routers))

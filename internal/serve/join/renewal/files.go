@@ -39,7 +39,8 @@ type Learned struct {
 	Gone        []string  `json:"gone"`             // addresses of the configuration file whose processes were taken out
 	Gossip      string    `json:"gossip,omitempty"` // the node's own address, once it has moved, or if that is a DNS name
 	TrustNumber uint64    `json:"trust_number"`
-	Revoked     []Revoked `json:"revoked"` // the oldest first
+	Revoked     []Revoked `json:"revoked"`              // the oldest first
+	LockedOut   []string  `json:"locked_out,omitempty"` // see identity.Source.LockedOut
 }
 
 // Revoked is an identity.Holder that was revoked.

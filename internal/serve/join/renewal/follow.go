@@ -2,16 +2,19 @@ package renewal
 
 import (
 	"context"
+	"encoding/base64"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"golang.org/x/time/rate"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -25,6 +28,9 @@ const (
 	messagesPerSec = 10 // a global node that sends more waits, and costs this process no more
 	messageBurst   = 50
 )
+
+// MaxReturned limits the revocations in one call of ReturnRevocations.
+const MaxReturned = 256
 
 // follower follows one global node after the other.
 type follower struct {
@@ -123,6 +129,7 @@ func (f *follower) follow(ctx context.Context, address string) (heard bool, err 
 	}
 	defer f.metrics.following.Set(0)
 	defer f.finder.current.set(nil)
+	returned := false
 	for pace := rate.NewLimiter(messagesPerSec, messageBurst); ; {
 		message, err := stream.Recv()
 		if err != nil {
@@ -132,6 +139,13 @@ func (f *follower) follow(ctx context.Context, address string) (heard bool, err 
 			heard, f.lost = true, false
 			end.Reset(followAtMost/2 + rand.N(followAtMost/2))
 			f.metrics.following.Set(1)
+		}
+		if message.GetRebuilding() && !returned {
+			if err := f.returnRevocations(ctx, issuerv1.NewIssuerServiceClient(conn)); err != nil {
+				return heard, err
+			}
+			returned = true
+			message.LockedOut = f.book.learned.LockedOut // the message is older than the returned revocations
 		}
 		f.apply(ctx, message, address)
 		if err := pace.Wait(ctx); err != nil {
@@ -150,26 +164,41 @@ func (f *follower) apply(ctx context.Context, m *issuerv1.FollowResponse, from s
 			f.ignore(err, from)
 		}
 	}
-	l.Revoked = slices.Clip(l.Revoked)
-	added := map[identity.Holder]bool{}
-	for _, s := range m.GetRevocations() {
-		h, err := signed.Subject(s)
-		if err == nil && (f.book.revoked[h] || added[h] || !signed.Concerns(f.cfg.Identity.ID(), h)) {
-			continue
-		}
-		if _, err = signed.CheckRevocation(s, f.cfg.Identity); err != nil {
-			f.ignore(err, from)
-			continue
-		}
-		if h == f.cfg.Identity.Holder() {
-			f.cfg.Logger.Error("this process was revoked: the fleet refuses it until it joins again with a token")
-		}
-		added[h] = true
-		l.Revoked = append(l.Revoked, Revoked{Identity: h.ID.String(), Host: h.Host, Left: len(s.GetHostKey()) > 0})
+	l.LockedOut = m.GetLockedOut()
+	self := f.cfg.Identity
+	wasRevoked := self.IsRevoked()
+	news, err := revocation.Verify(m.GetRevocations(), self, l.Revoked, f.book.revoked)
+	if err != nil {
+		f.ignore(err, from)
+	}
+	if len(news) > 0 {
+		l.Revoked = revocation.Merge(l.Revoked, news)
 	}
 	f.book.set(l)
+	if self.IsRevoked() && !wasRevoked {
+		f.cfg.Logger.Error("this process was revoked: the fleet refuses it until it joins again with a token")
+	}
 	f.finder.current.set(l.Globals)
 	f.announce(m.GetIssuer(), m.GetGrant())
+}
+
+// returnRevocations gives a rebuilt global node the saved revocations that operators have signed.
+func (f *follower) returnRevocations(ctx context.Context, to issuerv1.IssuerServiceClient) error {
+	var all []*issuerv1.Signed
+	for _, e := range f.book.learned.Revoked {
+		s := new(issuerv1.Signed)
+		if data, _ := base64.StdEncoding.DecodeString(e.Proof); e.Proof != "" && proto.Unmarshal(data, s) == nil {
+			all = append(all, s)
+		}
+	}
+	pace := rate.NewLimiter(1, 1) // within the issuer's quota
+	for some := range slices.Chunk(all, MaxReturned) {
+		_ = pace.Wait(ctx) // the call reports the end of ctx
+		if _, err := to.ReturnRevocations(ctx, &issuerv1.ReturnRevocationsRequest{Revocations: some}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // applyTrust replaces the file of authorities if a list is newer than the one with the number

@@ -42,6 +42,7 @@
 //     issuer it always tries the configured addresses too.
 //   - Revocations. It checks the signature, keeps the revocation, and closes that peer's connections. A
 //     region receives the revocations of its own nodes, and of global nodes, routers, edges and operators.
+//     It keeps an operator's signature too, and returns it to global nodes that have lost their data.
 //   - The list of CAs. It replaces its file tls.ca if the list is newer, is signed by a CA in that file,
 //     and has the CA of its own certificate. It then closes connections that rely on a removed CA.
 //

@@ -25,7 +25,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -89,7 +88,7 @@ func (f *Follower) path() string {
 	return filepath.Join(f.cfg.Dir, File)
 }
 
-// add enforces further revocations, and replaces the global nodes unless news has none.
+// add enforces further revocations, and replaces the locked-out workers. It replaces the global nodes unless news has none.
 func (f *Follower) add(news Saved) {
 	next := *f.state.Load()
 	if len(news.Globals) > 0 && !f.isGlobal() {
@@ -100,7 +99,10 @@ func (f *Follower) add(news Saved) {
 		f.revoked = Holders(next.Revoked)
 		f.cfg.Identity.SetRevoked(f.revoked)
 	}
-	if old := f.state.Swap(&next); len(news.Revoked) > 0 || !slices.Equal(old.Globals, next.Globals) {
+	next.LockedOut = news.LockedOut
+	f.cfg.Identity.SetLockedOut(next.LockedOut)
+	old := f.state.Swap(&next)
+	if len(news.Revoked) > 0 || !slices.Equal(old.Globals, next.Globals) || !slices.Equal(old.LockedOut, next.LockedOut) {
 		wakeup.Send(f.changed)
 	}
 }
@@ -180,7 +182,13 @@ func (f *Follower) follow(ctx context.Context, address string) (heard bool, err 
 		if err != nil {
 			return heard, err
 		}
-		f.add(Saved{Globals: bounded(message.GetGlobals()), Revoked: f.verified(message.GetRevocations(), address)})
+		news, err := Verify(message.GetRevocations(), f.cfg.Identity, f.state.Load().Revoked, f.revoked)
+		if err != nil {
+			f.complaint.Do(func() {
+				f.cfg.Logger.Warn("ignored an invalid revocation from a global node", "peer", address, "err", err)
+			})
+		}
+		f.add(Saved{Globals: bounded(message.GetGlobals()), Revoked: news, LockedOut: message.GetLockedOut()})
 		if !heard {
 			heard = true
 			f.closeIdle()
@@ -189,24 +197,6 @@ func (f *Follower) follow(ctx context.Context, address string) (heard bool, err 
 		}
 	}
 	return heard, ctx.Err()
-}
-
-// verified returns the new revocations that concern this process and have a valid signature.
-func (f *Follower) verified(all []*issuerv1.Signed, from string) (out []Entry) {
-	for _, s := range all {
-		h, err := signed.Subject(s)
-		if err == nil && (f.revoked[h] || !signed.Concerns(f.cfg.Identity.ID(), h)) {
-			continue
-		}
-		if _, err := signed.CheckRevocation(s, f.cfg.Identity); err != nil {
-			f.complaint.Do(func() {
-				f.cfg.Logger.Warn("ignored an invalid revocation from a global node", "peer", from, "err", err)
-			})
-			continue
-		}
-		out = append(out, Entry{Identity: h.ID.String(), Host: h.Host, Left: len(s.GetHostKey()) > 0})
-	}
-	return out
 }
 
 // save keeps the file up to date until ctx ends. In a fleet without an issuer, it writes none.

@@ -1261,14 +1261,13 @@ func (x *FollowResponse) GetRebuilding() bool {
 }
 
 type RevokeRequest struct {
-	state                protoimpl.MessageState `protogen:"open.v1"`
-	Revocations          []*Signed              `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
-	Force                bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`                                                             // also revoke the last gateway of a region, the last router, the last global node, or the calling operator
-	DryRun               bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`                                             // only check
-	Leave                bool                   `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`                                                             // the processes also leave the fleet, so routers stop expecting them
-	EndAutoscalingTokens bool                   `protobuf:"varint,5,opt,name=end_autoscaling_tokens,json=endAutoscalingTokens,proto3" json:"end_autoscaling_tokens,omitempty"` // a revoked operator's tokens for short-lived hosts end with the others
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revocations   []*Signed              `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
+	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`                 // also revoke the last gateway of a region, the last router, the last global node, or the calling operator
+	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only check
+	Leave         bool                   `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`                 // the processes also leave the fleet, so routers stop expecting them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RevokeRequest) Reset() {
@@ -1329,16 +1328,8 @@ func (x *RevokeRequest) GetLeave() bool {
 	return false
 }
 
-func (x *RevokeRequest) GetEndAutoscalingTokens() bool {
-	if x != nil {
-		return x.EndAutoscalingTokens
-	}
-	return false
-}
-
 type RevokeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	EndedTokens   []string               `protobuf:"bytes,1,rep,name=ended_tokens,json=endedTokens,proto3" json:"ended_tokens,omitempty"` // ids of the active tokens that have ended with an operator
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1371,13 +1362,6 @@ func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use RevokeResponse.ProtoReflect.Descriptor instead.
 func (*RevokeResponse) Descriptor() ([]byte, []int) {
 	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *RevokeResponse) GetEndedTokens() []string {
-	if x != nil {
-		return x.EndedTokens
-	}
-	return nil
 }
 
 type ReturnRevocationsRequest struct {
@@ -2697,15 +2681,13 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"locked_out\x18\x05 \x03(\tR\tlockedOut\x12\x1e\n" +
 	"\n" +
 	"rebuilding\x18\x06 \x01(\bR\n" +
-	"rebuilding\"\xc9\x01\n" +
+	"rebuilding\"\x93\x01\n" +
 	"\rRevokeRequest\x12=\n" +
 	"\vrevocations\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x14\n" +
-	"\x05leave\x18\x04 \x01(\bR\x05leave\x124\n" +
-	"\x16end_autoscaling_tokens\x18\x05 \x01(\bR\x14endAutoscalingTokens\"3\n" +
-	"\x0eRevokeResponse\x12!\n" +
-	"\fended_tokens\x18\x01 \x03(\tR\vendedTokens\"Y\n" +
+	"\x05leave\x18\x04 \x01(\bR\x05leave\"\x10\n" +
+	"\x0eRevokeResponse\"Y\n" +
 	"\x18ReturnRevocationsRequest\x12=\n" +
 	"\vrevocations\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"\x1b\n" +
 	"\x19ReturnRevocationsResponse\"\xd4\x03\n" +

@@ -53,6 +53,7 @@ type Config struct {
 	Behind     func() map[record.Node]uint64                // returns how many changesets of each peer this node lacks
 	Expired    func(record.Node) bool                       // reports whether a short-lived host has expired
 	Retired    func(record.Node) bool                       // reports whether it no longer counts for its region's capacity either
+	LockedOut  func(fleet.Worker) bool                      // reports whether a worker's last host is revoked
 	Unwritable func() []fleet.Worker                        // returns the workers whose nodes cannot write
 	Tick       func()                                       // called by Run at least once a second
 	Logger     *slog.Logger
@@ -214,6 +215,8 @@ func (t *Tracker) suspects(settled bool) map[fleet.Worker]evidence.Node {
 	for _, w := range t.cfg.Index.Owners() {
 		switch state := t.states[record.Node(w)].nodeState(); {
 		case w == t.cfg.Self:
+		case t.cfg.LockedOut(w) && !t.connected[record.Node(w)]:
+			out[w] = evidence.NodeRevoked
 		case !settled && !t.everConnected[record.Node(w)]:
 		case state != evidence.NodeUp:
 			out[w] = state
@@ -231,7 +234,7 @@ func (t *Tracker) markExpired(suspects map[fleet.Worker]evidence.Node) (count in
 			continue
 		}
 		if t.cfg.Retired(node) {
-			suspects[w] = evidence.NodeExpired
+			suspects[w] = max(suspects[w], evidence.NodeExpired)
 		}
 		if suspects[w] != evidence.NodeUp {
 			count++

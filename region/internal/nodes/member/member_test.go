@@ -32,11 +32,14 @@ type lastUpdate struct {
 
 func (u *lastUpdate) SetSuspects(s map[fleet.Worker]evidence.Node) { u.suspects = s }
 
+func nobody(fleet.Worker) bool { return false }
+
 func TestANodeThatCannotWriteIsSuspect(t *testing.T) {
 	index := &lastUpdate{owners: owners{"self", "full", "dead"}}
 	tracker := New(Config{
 		Self: "self", Index: index, Tick: func() {}, Expired: func(record.Node) bool { return false },
 		Peers:      func() []mesh.Peer { return []mesh.Peer{{Node: "full", State: mesh.Alive}} },
+		LockedOut:  nobody,
 		Unwritable: func() []fleet.Worker { return index.owners },
 	})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -57,7 +60,7 @@ func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
 		for s := mesh.Alive; s <= mesh.Draining; s++ {
 			peers, index = append(peers, mesh.Peer{Node: record.Node(s.Name()), State: s}), append(index, fleet.Worker(s.Name()))
 		}
-		tracker := New(Config{Self: "self", Started: time.Now(), Index: index, Peers: func() []mesh.Peer { return peers }})
+		tracker := New(Config{Self: "self", Started: time.Now(), Index: index, Peers: func() []mesh.Peer { return peers }, LockedOut: nobody})
 		suspects := func() map[fleet.Worker]evidence.Node {
 			return tracker.suspects(time.Since(tracker.cfg.Started) > meetingGrace)
 		}
@@ -86,7 +89,7 @@ func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
 
 func TestAStartingNodeVouchesOnlyForNodesThatMembershipCallsAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tracker := New(Config{Self: "self", Started: time.Now(), Index: owners{"self", "alive", "dead", "unknown"}})
+		tracker := New(Config{Self: "self", Started: time.Now(), Index: owners{"self", "alive", "dead", "unknown"}, LockedOut: nobody})
 		tracker.recordStates([]mesh.Peer{{Node: "alive", State: mesh.Alive}, {Node: "dead", State: mesh.Dead}})
 		if got := tracker.alive(false); !got["self"] || !got["alive"] || got["dead"] || got["unknown"] {
 			t.Errorf("at the start: %v", got)

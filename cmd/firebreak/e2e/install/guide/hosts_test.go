@@ -127,8 +127,8 @@ func TestGuideForYourOwnAuthorityWorksAsPasted(t *testing.T) {
 
 func TestTheSetUpOnlyInitsAndJoins(t *testing.T) {
 	setUp, _, _ := strings.Cut(script(t, tokenPages[:1]), "ssh root@iad-1 firebreak machine publish")
-	allowed := regexp.MustCompile(`^(|firebreak init [^;|&<>]*|join=` + createToken + `|ssh root@\S+ "` + createToken + `"|` +
-		`for host in [^;]*; do ssh root@\$host "\$join"; done)\n$`)
+	allowed := regexp.MustCompile(`^(|firebreak init [^;|&<>]*|join=\$\(` + createToken + `\)|` + createToken + pipeToJoin + `|` +
+		`for host in [^;]*; do echo "\$join"` + pipeToJoin + `; done)\n$`)
 	for line := range strings.Lines(setUp) {
 		if !allowed.MatchString(line) {
 			t.Errorf("two-regions.md needs another command: %s", line)
@@ -136,7 +136,10 @@ func TestTheSetUpOnlyInitsAndJoins(t *testing.T) {
 	}
 }
 
-const createToken = `\$\(firebreak token create [^;|&<>)]*\)`
+const (
+	createToken = `firebreak token create [^;|&<>)]*`
+	pipeToJoin  = ` \| ssh root@\S+ firebreak join -`
+)
 
 // The hosts that pages may name. iad-2 has the address 10.0.0.12.
 var (

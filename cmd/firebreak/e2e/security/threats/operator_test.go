@@ -35,7 +35,7 @@ func everyProcessRefusesARevokedOperator(f *fleet) {
 	f.admits(router, bob)
 	f.do("token create --role edge --node", f.global.address(), "--cert", bob.Files().Cert, "--key", bob.Files().Key, "--ca", bob.Files().CA)
 	f.Operator.Observe(f.t, `"created_by":\s*"bob"`, "token", "list", "--json", "--node", f.stolen.address()) // either node may be asked
-	f.prints(`"active_tokens":\s*\[\s*"`, "revoke operator/bob --json")
+	f.prints(`"active_tokens":\s*\[\]`, "revoke operator/bob --json")
 	for _, p := range []*process{f.global, f.router, f.iad, router} {
 		f.holds(renewal.LearnedFile(p.files()), "operator/bob")
 		f.refuses(p, bob)
