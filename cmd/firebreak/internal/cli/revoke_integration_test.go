@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	names "github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 )
 
 // holder returns the fleet as seen by the holder of another certificate.
@@ -98,7 +100,11 @@ func TestAnOperatorsAutoscalingTokensNeedAChoice(t *testing.T) {
 		got := f.does(commandAfter(t, refused.err, choice))
 		operator.sees(isDenied, "token list")
 		keeps := name == "bea"
-		if admits := f.enroll(f.newHost("edge", "of-"+name), group) == nil; admits != keeps || says(id)(got) != keeps {
+		h := f.newHost("edge", "of-"+name)
+		key, err := renewal.OpenHostKey(h.files())
+		f.check(err)
+		h.name = names.ShortLivedName(h.name, identity.HostOf(key.PublicKey()))
+		if admits := f.enroll(h, group) == nil; admits != keeps || says(id)(got) != keeps {
 			t.Errorf("the group's token admits a host: %v, after %v", admits, got)
 		}
 		if f.enroll(f.newHost("edge", "guest-of-"+name+identity.ReaderSuffix), invitation) == nil {

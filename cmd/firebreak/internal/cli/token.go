@@ -45,8 +45,7 @@ number of hosts, and one for a router or global node admits one host.
 Use --short-lived for region nodes or edges that come and go, as in an
 autoscaling group. Each gets a suffix to its name, so hostnames may repeat. It
 expires without an alarm when it stops, or after ten minutes of silence. Such a
-token is valid for a year by default: give the group a new one before it
-expires.
+token lasts a year by default: give the group a new one before it expires.
 
 Use --replace NAME if a new host replaces an old one. The command revokes the
 hosts that have joined as NAME, and creates a token for that name only. The

@@ -71,7 +71,12 @@ func (s subject) awaitShunned(ctx context.Context, c *client.Client) {
 // RevokeAgain signs the revocations of members once more. Processes accept a revocation only while
 // they trust the authority of its signer.
 func RevokeAgain(ctx context.Context, conn *client.Conn, operator *identity.Source, members []Member) error {
-	return revoke(ctx, conn, operator, revokedByOperators(operator, members), &issuerpb.RevokeRequest{Force: true})
+	return RevokeHolders(ctx, conn, operator, revokedByOperators(operator, members))
+}
+
+// RevokeHolders is RevokeAgain for revocations that the caller has verified by other means.
+func RevokeHolders(ctx context.Context, conn *client.Conn, operator *identity.Source, holders []identity.Holder) error {
+	return revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: true})
 }
 
 // revokedByOperators returns the holders whose revocation an operator has signed, unless their

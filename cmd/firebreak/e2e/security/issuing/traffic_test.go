@@ -70,7 +70,6 @@ func TestARevokedHostLosesItsTrafficUntilItJoinsAgain(t *testing.T) {
 	edge.Start(t, "edge")
 	reach := func(app string, want ...string) {
 		t.Helper()
-		begun := time.Now()
 		for home, proxy := range proxies {
 			harness.Await(t, "the proxy in "+home+" sends "+app+" to "+strings.Join(want, " and "), func() error {
 				if got := answerers(proxy, app); !slices.Equal(got, want) {
@@ -79,7 +78,6 @@ func TestARevokedHostLosesItsTrafficUntilItJoinsAgain(t *testing.T) {
 				return nil
 			})
 		}
-		t.Log(app, want, time.Since(begun))
 	}
 	reach("shop-iad", "a", "thief")
 	reach("only-thief", "thief")
