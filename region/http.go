@@ -25,7 +25,7 @@ func (n *Node) openHTTP(service *grpcapi.Server, actions *actionlog.Journal) (er
 		return nil
 	}
 	v1 := corrosionapi.New(corrosionapi.Config{
-		DB: n.db, Live: n.liveQueries, Node: httpNode{service.Barrier, n.health},
+		DB: n.db, Live: n.liveQueries, Node: httpNode{service.Barrier, n.health}, Dir: n.cfg.Data,
 		Token: n.cfg.HTTPToken, Endpoint: n.cfg.HTTPEndpoint, Logger: n.log,
 	})
 	own := jsonapi.New(jsonapi.Config{

@@ -283,6 +283,9 @@ func (n *Node) ready() error {
 	if err := n.schemaFiles.Pending(); err != nil {
 		return err
 	}
+	if err := n.db.WriteError(); errors.Is(err, sqlite.ErrOverdue) {
+		return err
+	}
 	return n.db.Failed()
 }
 

@@ -141,6 +141,7 @@ func OpenDSN(dsn string) (*Conn, error) {
 	if err := onesqlite.Take(onesqlite.Cgo); err != nil {
 		return nil, err
 	}
+	native.LimitBuiltins()
 	dc, err := (&sqlite3.SQLiteDriver{}).Open(dsn)
 	if err != nil {
 		return nil, err

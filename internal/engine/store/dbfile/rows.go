@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/mattn/go-sqlite3"
@@ -26,7 +25,7 @@ func ReadBulk(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, c
 	return readRows(ctx, s, args, columns, fn, true)
 }
 
-// bulkAfter is the number of rows that ReadBulk leaves to the driver, which is as fast for a few.
+// bulkAfter is the number of rows that ReadBulk reads one by one, which is as fast for a few.
 const bulkAfter = 8
 
 func readRows(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, columns func([]string) error, fn func([]record.Value) error, bulk bool) error {
@@ -46,49 +45,30 @@ func readRows(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, c
 			return err
 		}
 	}
-	// The driver converts values of columns that are declared as times or booleans. Without
-	// declared types it returns values as they are stored.
-	clear(rows.DeclTypes())
-	dest := make([]driver.Value, len(names))
+	running, err := native.Of(s)
+	if err != nil {
+		return err
+	}
+	var out native.Out
+	defer out.Free()
 	for n := 0; !bulk || n < bulkAfter; n++ {
-		err := rows.Next(dest)
+		// The driver only steps. It would convert times and booleans, and copy a row of any size.
+		err := rows.Next(nil)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		out := make([]record.Value, len(dest))
-		for i, v := range dest {
-			if out[i], err = fromDriver(v); err != nil {
-				return err
-			}
+		row, err := running.Row(&out)
+		if err != nil {
+			return err
 		}
-		if err := fn(out); err != nil {
+		if err := fn(row); err != nil {
 			return err
 		}
 	}
-	running, err := native.Of(s)
-	if err != nil {
-		return err
-	}
 	return running.ReadRest(ctx, fn)
-}
-
-func fromDriver(v driver.Value) (record.Value, error) {
-	switch v := v.(type) {
-	case nil:
-		return record.Value{}, nil
-	case int64:
-		return record.Value{Type: record.Integer, Int: v}, nil
-	case float64:
-		return record.Value{Type: record.Real, Real: v}, nil
-	case string:
-		return record.Value{Type: record.Text, Data: v}, nil
-	case []byte:
-		return record.Value{Type: record.Blob, Data: string(v)}, nil
-	}
-	return record.Value{}, fmt.Errorf("the SQLite driver returned a value of unexpected type %T", v)
 }
 
 // ToDriver converts values to arguments for the driver.

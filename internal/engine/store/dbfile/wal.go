@@ -44,7 +44,7 @@ type Log struct {
 	wake   chan struct{} // of size 1
 	paused atomic.Bool   // peers' records wait until the log is shorter
 	used   atomic.Int64  // bytes of the log after the last commit
-	room   atomic.Int64  // size that the log could reach on its disk, at the last checkpoint
+	room   atomic.Int64  // size that the log could reach on its disk
 	pins   atomic.Pointer[[]string]
 
 	dirty  atomic.Bool  // there were commits since the last checkpoint
@@ -70,11 +70,18 @@ func newLog(f *File) (*Log, error) {
 		return nil, errors.Join(err, c.Close())
 	}
 	k := &Log{f: f, c: c, wake: make(chan struct{}, 1), Max: f.cfg.MaxLog, Alarm: pinAlarm}
-	k.measureRoom()
+	k.MeasureRoom()
 	return k, nil
 }
 
-func (k *Log) measureRoom() { k.room.Store(k.Size() + mount.SpaceOf(k.f.cfg.Path).Free) }
+// MeasureRoom looks at the disk, which other programs may have filled.
+func (k *Log) MeasureRoom() { k.room.Store(k.Size() + mount.SpaceOf(k.f.cfg.Path).Free) }
+
+// Room returns the size that the log could reach on its disk, as of the last MeasureRoom.
+func (k *Log) Room() int64 { return k.room.Load() }
+
+// scaled returns size, or less on a disk that is nearly full: one part in so many of the room.
+func (k *Log) scaled(size, parts int64) int64 { return min(size, max(k.room.Load()/parts, 64*walPage)) }
 
 // limit returns the size from which on peers' records wait. It is lower than Max on a small disk.
 func (k *Log) limit() int64 { return min(k.Max, max(k.room.Load()/3*2, pinAlarm)) }
@@ -100,7 +107,7 @@ func (k *Log) Wrote(pages int) {
 	if now < k.kicked.Load() {
 		k.kicked.Store(0) // the log has started over
 	}
-	if now-k.kicked.Load() >= walStep {
+	if now-k.kicked.Load() >= k.scaled(walStep, 8) {
 		k.kick()
 	}
 }
@@ -116,7 +123,7 @@ func (k *Log) pause(on bool) {
 func (k *Log) Paused() bool { return k.paused.Load() }
 
 // Behind reports whether WaitRemote would wait.
-func (k *Log) Behind() bool { return k.paused.Load() || k.behind(WaitAbove) != nil }
+func (k *Log) Behind() bool { return k.paused.Load() || k.behind(k.scaled(WaitAbove, 4)) != nil }
 
 // WaitRemote is called before peers' records are written. It waits while the log is too long, or a
 // checkpoint has fallen behind.
@@ -130,7 +137,7 @@ func (k *Log) WaitRemote(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	done := k.behind(WaitAbove)
+	done := k.behind(k.scaled(WaitAbove, 4))
 	if done == nil {
 		return nil
 	}
@@ -147,7 +154,7 @@ func (k *Log) WaitRemote(ctx context.Context) error {
 // WaitLocal is called before a write of this node. It waits for a checkpoint that has fallen far
 // behind, but not for long.
 func (k *Log) WaitLocal() {
-	done := k.behind(walLocal)
+	done := k.behind(k.scaled(walLocal, 4))
 	if done == nil {
 		return
 	}
@@ -228,7 +235,7 @@ func (k *Log) checkpoint() {
 	if err = k.f.FailRead(err); err != nil {
 		k.f.cfg.Logger.Warn("cannot checkpoint the write-ahead log", "err", err)
 	}
-	k.measureRoom()
+	k.MeasureRoom()
 	if moved < pages {
 		k.shedReaders(pages * walPage)
 	}

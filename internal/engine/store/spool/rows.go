@@ -72,11 +72,12 @@ func (r *Rows) Size() int { return r.size }
 // Chunks returns where the rows are. No chunk is without rows.
 func (r *Rows) Chunks() []Chunk { return r.chunks }
 
-// Each calls fn with each row, until it fails. Fn may keep the values, but not the slice.
+// Each calls fn with each row, until it fails. Fn may keep the values, but not the slice. It needs no
+// Finish, and includes a row for which Add has found no space.
 func (r *Rows) Each(fn func(row []record.Value) error) (err error) {
 	row := make([]record.Value, r.width)
 	var buffer []byte
-	for _, c := range r.chunks {
+	for _, c := range append(r.chunks, Chunk{Data: r.buffer, Rows: r.buffered}) {
 		if c.File != nil {
 			buffer = slices.Grow(buffer[:0], c.Size)[:c.Size]
 			if _, err := c.File.ReadAt(buffer, c.Offset); err != nil {

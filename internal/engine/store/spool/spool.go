@@ -5,14 +5,17 @@ package spool
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
+
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 )
 
-// inMemory is the number of bytes that a spool keeps in memory.
+// inMemory is the default of Space.Memory.
 const inMemory = 1 << 20
 
 // ErrNoSpace says that the space or the disk is full.
@@ -20,8 +23,10 @@ var ErrNoSpace = errors.New("no temporary space for the rows")
 
 // Space is disk space that spools share. Safe for concurrent use.
 type Space struct {
-	Dir   string // empty means the system's directory for temporary files
-	Limit int64  // bytes; zero allows no file
+	Dir    string // empty means the system's directory for temporary files
+	Limit  int64  // bytes; zero allows no file
+	Memory int64  // bytes that each spool keeps in memory; zero means 1 MiB
+	Share  int64  // the files take at most one part in so many of the disk's free space; zero means all
 
 	used atomic.Int64
 }
@@ -76,7 +81,7 @@ type Chunk struct {
 // store copies data to memory or to the file.
 func (s *Spool) store(data []byte, rows int) (c Chunk, err error) {
 	c = Chunk{Size: len(data), Rows: rows}
-	if s.space == nil || len(data) == 0 || s.offered.Add(int64(len(data))) <= inMemory {
+	if s.space == nil || len(data) == 0 || s.offered.Add(int64(len(data))) <= cmp.Or(s.space.Memory, inMemory) {
 		c.Data = bytes.Clone(data)
 		return c, nil
 	}
@@ -94,14 +99,18 @@ func (s *Spool) store(data []byte, rows int) (c Chunk, err error) {
 }
 
 func (s *Spool) reserve(n int64) (offset int64, err error) {
+	limit := s.space.Limit
+	if s.space.Share > 0 {
+		limit = min(limit, (mount.SpaceOf(s.space.Dir).Free+s.space.Used())/s.space.Share)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return 0, os.ErrClosed
 	}
-	if s.space.used.Add(n) > s.space.Limit {
+	if s.space.used.Add(n) > limit {
 		s.space.used.Add(-n)
-		return 0, fmt.Errorf("all statements together are over the limit of %d MiB", s.space.Limit>>20)
+		return 0, fmt.Errorf("all statements together are over the limit of %d MiB", limit>>20)
 	}
 	s.size += n
 	return s.size - n, nil

@@ -80,7 +80,7 @@ func (c *capture) register(cn *dbfile.Conn) (err error) {
 	}
 	cn.State, err = native.Attach(s.Native, "_fb_capture", "_fb_touch", 2*store.MaxBytes) // the calls have more than the rows
 	c.state, c.any = cn.State, s.Native
-	return err
+	return cmp.Or(err, native.ObeyHeapLimit(s.Native))
 }
 
 // setRowID sets the result of last_insert_rowid(). SQLite would return that of an internal table.

@@ -36,6 +36,7 @@ type Limits struct {
 	Exec    time.Duration // duration of one Exec, for which all other writes wait; a large one may take ten times as long; zero means 1s
 	Readers int           // concurrent queries; zero means 4
 	Pin     time.Duration // how long a snapshot may last; zero means one minute
+	Memory  int64         // bytes that SQLite may allocate for one query; twice as many for a statement under the write lock; zero means 64 MiB
 	Temp    int64         // bytes of temporary files of one query; zero means 64 MiB
 	WAL     int64         // size of the write-ahead log in bytes from which on peers' records wait; zero means 1 GiB; a small disk lowers it
 }
@@ -121,6 +122,7 @@ func (c Config) withDefaults() Config {
 	c.Limits.Bytes = cmp.Or(c.Limits.Bytes, 256<<20)
 	c.Limits.Time = cmp.Or(c.Limits.Time, 5*time.Second)
 	c.Limits.Readers = cmp.Or(c.Limits.Readers, 4)
+	c.Limits.Memory = cmp.Or(c.Limits.Memory, 64<<20)
 	c.Limits.Temp = cmp.Or(c.Limits.Temp, 64<<20)
 	c.Limits.WAL = cmp.Or(c.Limits.WAL, 1<<30)
 	c.Limits.Pin = cmp.Or(c.Limits.Pin, time.Minute)

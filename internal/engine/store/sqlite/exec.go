@@ -88,7 +88,7 @@ func (db *DB) exec(ctx context.Context, r Request) ([]Affected, store.Commit, er
 				err = x.db.locals.read(moves)
 			}
 			if err == nil {
-				err = x.exec(ctx, s, r.LocalTables, moves, &out[i])
+				err = x.limitSpace(s, func() error { return x.exec(ctx, s, r.LocalTables, moves, &out[i]) })
 			}
 			if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 				err = context.Cause(ctx)

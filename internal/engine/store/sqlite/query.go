@@ -21,7 +21,6 @@ type Query struct {
 	Named   map[string]record.Value // arguments by name, instead of Args: see [Statement]
 	MaxRows int                     // cut the result after so many rows; zero, or more than the store's limit, means an error beyond that limit
 	Timeout time.Duration           // zero means the store's limit; it may be raised up to Limits.Pin
-	Memory  int64                   // bytes that SQLite may allocate for it; zero means no limit
 	Watch   bool                    // use the connections for watches, which queries of users do not occupy
 	Routing bool                    // use the connections for routers' own queries, which are separate too
 	Bulk    bool                    // faster for many rows, but they come in bursts, and each is valid only during its callback
@@ -52,6 +51,9 @@ type LimitError struct {
 func (e *LimitError) Error() string {
 	return fmt.Sprintf("query was canceled: over the limit of %s (%s)", e.Limit, e.What)
 }
+
+// ErrWaited is added to the error of a query that has spent most of its time without a connection.
+var ErrWaited = errors.New("the query waited for other queries at this node, which are slow or whose clients do not read their results: try again, or ask another node")
 
 var errCut = errors.New("cut")
 
@@ -89,19 +91,32 @@ func (db *DB) query(ctx context.Context, q Query, row func([]string, store.Row) 
 	}
 	defer done()
 	pool := db.poolOf(q)
+	start := time.Now()
 	c, err := pool.Get(ctx)
-	if err != nil {
-		return Result{}, tooLong(outer, err, limit)
-	}
-	defer pool.Put(c)
+	waited := time.Since(start)
 	var res Result
-	if native.LimitHeap(q.Memory, func() { res, err = read(ctx, c, q, limit, cut, row) }) {
-		err = &LimitError{"memory", fmt.Sprintf("%d MiB", q.Memory>>20)}
+	if err == nil {
+		defer pool.Put(c)
+		err = limitMemory(limit.Memory, func() (err error) {
+			res, err = read(ctx, c, q, limit, cut, row)
+			return err
+		})
+		if err != nil && c.Temp.Over() {
+			err = &LimitError{"temporary space", fmt.Sprintf("%d bytes", limit.Temp)}
+		}
 	}
-	if err != nil && c.Temp.Over() {
-		err = &LimitError{"temporary space", fmt.Sprintf("%d bytes", limit.Temp)}
+	if errors.Is(err, context.DeadlineExceeded) && waited > time.Since(start)/2 {
+		return res, fmt.Errorf("%w: %w", tooLong(outer, err, limit), ErrWaited)
 	}
 	return res, tooLong(outer, err, limit)
+}
+
+// limitMemory runs a user's statement, for which SQLite may allocate so many bytes.
+func limitMemory(bytes int64, run func() error) (err error) {
+	if native.LimitHeap(bytes, func() { err = run() }) {
+		return &LimitError{"memory", fmt.Sprintf("%d MiB", bytes>>20)}
+	}
+	return err
 }
 
 // read runs a query on a connection, where its statement stays prepared.

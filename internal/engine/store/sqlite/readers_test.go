@@ -47,10 +47,10 @@ func TestTemporarySpaceOfAQueryIsBounded(t *testing.T) {
 }
 
 func TestMemoryOfAQueryIsBounded(t *testing.T) {
-	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Limits: sqlite.Limits{Readers: 1, Time: time.Minute}})
+	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Limits: sqlite.Limits{Readers: 1, Time: time.Minute, Memory: 1 << 20}})
 	collect := func(rows int) error {
 		sql := fmt.Sprintf("SELECT json_group_array(value) FROM generate_series(1, %d)", rows)
-		_, err := db.Query(t.Context(), sqlite.Query{SQL: sql, Memory: 1 << 20}, func([]string, store.Row) error { return nil })
+		_, err := db.Query(t.Context(), sqlite.Query{SQL: sql}, func([]string, store.Row) error { return nil })
 		return err
 	}
 	if l, ok := errors.AsType[*sqlite.LimitError](collect(1_000_000)); !ok || l.What != "memory" {

@@ -79,10 +79,10 @@ func (x *tx) rollbackTo(p Savepoint) error {
 
 // statement runs a user's statement. If that fails, the transaction returns to its latest savepoint
 // at once, because INSERT OR FAIL leaves rows that the capture has not recorded.
-func (t *Transaction) statement(ctx context.Context, fn txStep) error {
+func (t *Transaction) statement(ctx context.Context, s Statement, fn txStep) error {
 	var failed error
 	err := t.do(ctx, func(ctx context.Context, x *tx) error {
-		failed = fn(ctx, x)
+		failed = x.limitSpace(s, func() error { return fn(ctx, x) })
 		points := x.db.writer.capture.savepoints
 		if failed == nil || len(points) == 0 || ctx.Err() != nil || isStoreError(failed) || x.c.Driver.AutoCommit() {
 			return failed

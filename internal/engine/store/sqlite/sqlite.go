@@ -79,7 +79,8 @@ func (db *DB) Watch(ctx context.Context) error { return db.file.Watch(ctx) }
 func (db *DB) SlowestSync() time.Duration { return db.file.SlowestSync() }
 
 // WriteError returns why the disk refused the latest write, local or of a peer. It returns nil
-// after a commit, or after 15 seconds without a write. It takes no lock.
+// after a commit, or after 15 seconds without a write. It returns [ErrOverdue] while a
+// statement blocks all writes. It takes no lock.
 func (db *DB) WriteError() error { return db.file.WriteError() }
 
 // FileBytes returns the size of the database's file and its write-ahead log.

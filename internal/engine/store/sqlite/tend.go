@@ -82,6 +82,7 @@ func (t *tender) tend() {
 		}
 		next := min(t.changeSchema(), idleEvery)
 		t.db.cfg.Progress()
+		t.db.file.Log.MeasureRoom()
 		t.retryCrashes()
 		t.trim()
 		t.releaseMemory()
@@ -153,8 +154,9 @@ func (t *tender) oldestWorthKeeping() (oldest uint64) {
 		if err != nil {
 			return err
 		}
-		room := file + mount.SpaceOf(t.db.cfg.Path).Free
-		most := min(max(room/maxDiskShare, t.minLog.Load()), t.maxLog.Load())
+		disk := mount.SpaceOf(t.db.cfg.Path)
+		least := min(t.minLog.Load(), disk.Size/(2*maxDiskShare))
+		most := min(max((file+disk.Free)/maxDiskShare, least), t.maxLog.Load())
 		limit := min(max(file/maxLogShare, t.minLog.Load()), most)
 		t.logRoom.Store(limit / 4)
 		if oldest, err = oldestThatFits(c, limit); err != nil {

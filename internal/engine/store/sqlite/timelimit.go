@@ -7,6 +7,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 )
 
 const (
@@ -16,6 +18,8 @@ const (
 	// maxRowWrites ends a long request early that is bound to touch too many rows. It is above
 	// the limit of rows, because a request may write a row several times.
 	maxRowWrites = 4 * store.MaxRows
+	// overdueAfter is how long an interrupted request may go on until the store says that it cannot write.
+	overdueAfter = 3 * time.Second
 )
 
 // limitTime returns a context that ends when the current request has run for too long. Its cause
@@ -32,15 +36,20 @@ func (db *DB) limitTime(ctx context.Context, timeout time.Duration) (_ context.C
 
 	var mu sync.Mutex // keeps the timer from reading state after stop
 	var timer *time.Timer
+	var interrupted, stopped bool
 	mu.Lock()
 	defer mu.Unlock()
 	timer = time.AfterFunc(limit, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if ctx.Err() != nil {
+		if stopped {
 			return
 		}
 		switch written := state.Logged() - before; {
+		case interrupted:
+			db.file.Overdue.Store(true)
+			db.cfg.Logger.Error("cannot write", "err", dbfile.ErrOverdue, "client", throttle.Client(ctx))
+			return
 		case written > maxRowWrites:
 			cancel(store.ErrTooManyRows)
 		case written <= record.MaxRecords || limit == most:
@@ -49,12 +58,17 @@ func (db *DB) limitTime(ctx context.Context, timeout time.Duration) (_ context.C
 			more := min(step, most-limit)
 			limit += more
 			timer.Reset(more)
+			return
 		}
+		interrupted = true
+		timer.Reset(overdueAfter)
 	})
 	return ctx, func() {
 		mu.Lock()
 		defer mu.Unlock()
+		stopped = true
 		timer.Stop()
+		db.file.Overdue.Store(false)
 		cancel(nil)
 	}
 }

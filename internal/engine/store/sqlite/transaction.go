@@ -138,14 +138,14 @@ func (t *Transaction) do(ctx context.Context, fn txStep) error {
 
 // Exec runs a statement that writes, as [DB.Exec] does.
 func (t *Transaction) Exec(ctx context.Context, s Statement) (out Affected, err error) {
-	err = t.statement(ctx, func(ctx context.Context, x *tx) error { return x.exec(ctx, s, false, false, &out) })
+	err = t.statement(ctx, s, func(ctx context.Context, x *tx) error { return x.exec(ctx, s, false, false, &out) })
 	return out, err
 }
 
 // Query runs a SELECT that sees the transaction's writes. It calls row as [DB.Query] does, under
 // the write lock.
 func (t *Transaction) Query(ctx context.Context, s Statement, row func(columns []string, r store.Row) error) error {
-	return t.statement(ctx, func(ctx context.Context, x *tx) error {
+	return t.statement(ctx, s, func(ctx context.Context, x *tx) error {
 		p, err := x.c.PrepareUser(s.SQL, "SELECT", "WITH", "VALUES")
 		if err != nil {
 			return err

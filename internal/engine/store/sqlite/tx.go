@@ -18,6 +18,7 @@ type tx struct {
 	done bool
 
 	admission *admission
+	maxPages  int64 // to which users' statements may grow the file; zero until that is measured
 }
 
 // table returns a table, and checks that a call has between least and most values. For both, -1

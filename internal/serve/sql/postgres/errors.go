@@ -69,11 +69,13 @@ func errorOf(err error) *sqlstate.Error {
 		return sqlstate.TransactionTimeout.Errorf("%s", text).WithHint("Send BEGIN … COMMIT in one query, as psql -c does. If the transaction needs more time, split it into smaller ones.")
 	case errors.As(err, &waiting), errors.Is(err, store.ErrClosed):
 		return sqlstate.NotReady.Errorf("%s", text)
+	case errors.Is(err, sqlite.ErrWaited):
+		return sqlstate.Canceled.Errorf("the statement was canceled: %v", sqlite.ErrWaited)
 	case errors.As(err, &limit) && limit.What == "time", errors.Is(err, context.DeadlineExceeded):
 		return sqlstate.Canceled.Errorf("the statement took too long").WithHint("SET statement_timeout allows up to %.0f s.", maxTimeout.Seconds())
 	case errors.As(err, &limit), errors.As(err, &local), errors.Is(err, store.ErrTooLarge):
 		return sqlstate.OverLimit.Errorf("%s", text)
-	case errors.Is(err, throttle.ErrFull), errors.Is(err, spool.ErrNoSpace):
+	case errors.Is(err, throttle.ErrFull), errors.Is(err, spool.ErrNoSpace), errors.Is(err, sqlite.ErrNearlyFull):
 		return sqlstate.OutOfResources.Errorf("%s", text)
 	case errors.As(err, &owner):
 		return sqlstate.NotPermitted.Errorf("%s", text)

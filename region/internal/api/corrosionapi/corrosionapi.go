@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
@@ -60,6 +61,7 @@ type Config struct {
 	DB       *sqlite.DB
 	Live     *subscription.Engine
 	Node     Node
+	Dir      string        // for results that clients have not read yet
 	Token    string        // bearer token that clients must send; empty requires none
 	Endpoint string        // if a request has the header x-corrosion-requested-endpoint-name, it must have this value; empty accepts any
 	Stall    time.Duration // how long a client may not read before the connection is closed; zero means 30s
@@ -69,14 +71,15 @@ type Config struct {
 // Handler serves /v1.
 type Handler struct {
 	Config
-	mux http.ServeMux
+	mux    http.ServeMux
+	unread spool.Space // for the results of queries
 }
 
 // New returns the handler.
 func New(cfg Config) *Handler {
 	cfg.Stall = cmp.Or(cfg.Stall, defaultStall)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	h := &Handler{Config: cfg}
+	h := &Handler{Config: cfg, unread: spool.Space{Dir: cfg.Dir, Limit: 1 << 30, Memory: 64 << 10, Share: 4}}
 	for _, e := range []struct {
 		path, method string
 		serve        http.HandlerFunc

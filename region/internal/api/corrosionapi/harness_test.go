@@ -3,6 +3,7 @@ package corrosionapi_test
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -74,6 +75,7 @@ func (s *server) start() {
 	s.live = engine
 	cfg := s.cfg
 	cfg.DB, cfg.Live, cfg.Node = s.db, engine, s
+	cfg.Dir = cmp.Or(cfg.Dir, s.dir)
 	web := s.web
 	web.Name, web.Listen, web.Handler = "HTTP", s.addr, corrosionapi.New(cfg)
 	lis, err := httpd.New(web)

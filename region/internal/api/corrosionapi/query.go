@@ -1,6 +1,7 @@
 package corrosionapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -8,12 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 )
 
-// queries runs one SELECT and streams its rows.
+// queries runs one SELECT. Its rows wait in a spool, so that a client that reads slowly occupies no
+// connection to the database. What the spool cannot hold is sent at once.
 func (h *Handler) queries(w http.ResponseWriter, r *http.Request) {
 	stmt, ok := h.statement(w, r)
 	if !ok {
@@ -29,7 +32,16 @@ func (h *Handler) queries(w http.ResponseWriter, r *http.Request) {
 	}
 	start := time.Now()
 	var out *stream // nil until the statement has compiled
-	n := uint64(0)
+	sp := h.unread.Open()
+	defer sp.Close()
+	rows, n := sp.NewRows(), uint64(0)
+	send := func() error {
+		defer func() { rows = sp.NewRows() }()
+		return rows.Each(func(row []record.Value) error {
+			n++
+			return out.row(n, row)
+		})
+	}
 	begin := func(columns []string) error {
 		out = newStream(w, h.Stall)
 		out.begin()
@@ -41,9 +53,13 @@ func (h *Handler) queries(w http.ResponseWriter, r *http.Request) {
 		if row == nil {
 			return nil
 		}
-		n++
-		return out.row(n, row)
+		// A huge row would stay in memory while it is sent, so only the few connections may have one.
+		if before := rows.Size(); rows.Add(row) != nil || rows.Size()-before > 2*record.MaxRow {
+			return send()
+		}
+		return nil
 	})
+	err = cmp.Or(send(), err)
 	var count *sqlite.ParametersError
 	switch {
 	case errors.As(err, &count):

@@ -69,7 +69,7 @@ func grpcCode(err error) codes.Code {
 		return codes.NotFound
 	case errors.As(err, new(*daemon.TakenError)):
 		return codes.AlreadyExists
-	case errors.As(err, new(*sqlite.LimitError)):
+	case errors.As(err, new(*sqlite.LimitError)), errors.Is(err, sqlite.ErrNearlyFull):
 		return codes.ResourceExhausted
 	case errors.Is(err, context.Canceled):
 		return codes.Canceled

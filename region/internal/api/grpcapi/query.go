@@ -27,9 +27,6 @@ import (
 // rows: a client that does not read must not occupy one of the few database readers.
 const maxQueryTime = 5 * time.Second
 
-// routerQueryMemory limits a user's query from a router, which reaches a gateway of every region.
-const routerQueryMemory = 128 << 20
-
 // queuedMessages is the number of messages that may wait for a client that reads more
 // slowly than the disk.
 const queuedMessages = 4
@@ -52,7 +49,6 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 	q.Routing = id.Role == identity.Router && ownquery.Received(stream.Context())
 	leave := func() {}
 	if id.Role == identity.Router && !q.Routing {
-		q.Memory = routerQueryMemory
 		var err error
 		if leave, err = s.routers.enter(stream.Context(), timeout(req.GetTimeoutMs(), maxQueryTime)); err != nil {
 			return err
@@ -186,6 +182,8 @@ func queryError(caller context.Context, err error, limit time.Duration) error {
 		return status.Error(codes.DeadlineExceeded, "query cancelled: the caller's deadline has passed")
 	case err == nil || caller.Err() != nil:
 		return grpcError(err)
+	case errors.Is(err, sqlite.ErrWaited):
+		return status.Errorf(codes.ResourceExhausted, "query cancelled after %v: %v", limit, sqlite.ErrWaited)
 	case errors.Is(err, context.DeadlineExceeded):
 		return status.Errorf(codes.ResourceExhausted, "query cancelled: over the limit of %v, which includes the time to read the result: %s", limit, askForLess)
 	case errors.As(err, new(*sqlite.LimitError)):

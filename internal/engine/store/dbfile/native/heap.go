@@ -6,23 +6,24 @@ package native
 int native_obey_heap_limit(sqlite3_stmt *s);
 void native_limit_heap(long long limit);
 int native_unlimit_heap(void);
+void native_limit_builtins(void);
 */
 import "C"
 
 import (
 	"runtime"
+	"sync"
 
 	"github.com/mattn/go-sqlite3"
 )
 
-// LimitHeap calls fn, and lets SQLite take at most limit more bytes of memory for it; zero means no
-// limit. Fn must use its connection on the calling goroutine. Over reports whether an allocation
-// was refused.
+// LimitBuiltins keeps SQLite's functions within the time limits of statements, on all connections:
+// see builtin.c. Call it before opening one.
+var LimitBuiltins = sync.OnceFunc(func() { C.native_limit_builtins() })
+
+// LimitHeap calls fn, and lets SQLite take at most limit more bytes of memory for it. Fn must use
+// its connection on the calling goroutine. Over reports whether an allocation was refused.
 func LimitHeap(limit int64, fn func()) (over bool) {
-	if limit == 0 {
-		fn()
-		return false
-	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	C.native_limit_heap(C.longlong(limit))

@@ -141,10 +141,18 @@ static int put_byte(native_out *out, unsigned char b) {
 	return 0;
 }
 
+// Many columns can share one value in SQLite's memory, so the limit of its heap does not bound a row.
+enum { MAX_ROW = 32 << 20, TOOBIG = 18 };
+static const char row_too_big[] = "a row of the result is over the limit of 32 MiB: select fewer or shorter values";
+
 static int put_row(sqlite3_stmt *s, native_out *out) {
+	size_t start = out->n;
 	int rc = put_byte(out, 1);
 	out->columns = sqlite3_column_count(s);
-	for (int i = 0; i < out->columns && !rc; i++) rc = put_value(out, sqlite3_column_value(s, i));
+	for (int i = 0; i < out->columns && !rc; i++) {
+		rc = put_value(out, sqlite3_column_value(s, i));
+		if (out->n - start > MAX_ROW) rc = TOOBIG;
+	}
 	return rc;
 }
 
@@ -162,10 +170,13 @@ static int failed(sqlite3_stmt *s, int rc, native_out *out) {
 	sqlite3 *db = sqlite3_db_handle(s);
 	int extended = sqlite3_extended_errcode(db);
 	const char *text = sqlite3_errmsg(db);
+	if ((extended & 0xff) != (rc & 0xff)) { // ours, not SQLite's
+		extended = rc;
+		text = rc == TOOBIG ? row_too_big : "";
+	}
 	size_t n = strlen(text);
 	unsigned char *p;
 	out->n = 0;
-	if ((extended & 0xff) != (rc & 0xff)) return rc; // ours, not SQLite's
 	if ((p = room(out, n))) {
 		memcpy(p, text, n);
 		out->n = n;
@@ -200,6 +211,12 @@ int native_more(sqlite3_stmt *s, size_t limit, native_out *out) {
 	}
 	out->cut = 1;
 	return 0;
+}
+
+int native_row(sqlite3_stmt *s, native_out *out) {
+	out->n = 0;
+	int rc = put_row(s, out);
+	return rc ? failed(s, rc, out) : 0;
 }
 
 void native_stop(sqlite3_stmt *s) { sqlite3_interrupt(sqlite3_db_handle(s)); }

@@ -102,15 +102,14 @@ func (s Stmt) First(o *Out, args []byte, limit int) (rows Rows, more bool, err e
 
 func (s Stmt) run(o *Out, args []byte, n, limit int) (rows Rows, done int, err error) {
 	rc := C.native_run(s.s, C.int(s.params), (*C.uchar)(unsafe.SliceData(args)), C.int(n), C.size_t(limit), &o.out)
-	text := unsafe.String((*byte)(o.out.p), int(o.out.n))
+	text := o.text()
 	if rc == 0 && len(text) == n { // no run gave a row
 		return Rows{}, n, nil
 	}
 	if rc == 0 {
 		return Rows{string([]byte(text)), int(o.out.columns)}, n, nil
 	}
-	driver := sqlite3.Error{Code: sqlite3.ErrNo(rc & 0xff), ExtendedCode: sqlite3.ErrNoExtended(rc)}
-	return Rows{}, int(o.out.done), &Error{Driver: driver, Text: string([]byte(text))}
+	return Rows{}, int(o.out.done), o.failure(rc)
 }
 
 // Rows are the results of several runs. Their values share memory.

@@ -36,6 +36,9 @@ int native_run(sqlite3_stmt *s, int params, const unsigned char *args, int runs,
 // out->cut unless the statement has ended. It returns a code as native_run does.
 int native_more(sqlite3_stmt *s, size_t limit, native_out *out);
 
+// native_row copies the row to which s has been stepped. It returns a code as native_run does.
+int native_row(sqlite3_stmt *s, native_out *out);
+
 // native_stop interrupts s if it runs. Any thread may call it.
 void native_stop(sqlite3_stmt *s);
 
