@@ -40,6 +40,8 @@ func (f *finder) addContact(p Process) {
 		args["stalled"] = p.Address
 	}
 	switch {
+	case p.Role == RoleRegion && (cause == NodeRevoked || cause == NodeLockedOut): // its machines get no traffic
+		args["worker"] = p.Name
 	case p.Role == RoleRegion:
 		args["worker"] = p.Name
 		if f.isSilent(p.Region) {

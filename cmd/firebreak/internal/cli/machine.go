@@ -309,7 +309,7 @@ unconfirmed | true if its source has not confirmed it for a minute, or its daemo
 drained | true if 'firebreak drain' has taken its traffic
 terminating | true if it has been told to stop, but still passes its check
 asleep | true if its state is stopping because its daemon has put it to sleep
-displaced_by | id of the machine that has its address and port now
+displaced_by | id of the machine that has its address and port now, or its own id if its host is revoked
 expired | true if its short-lived host is retired, so that it is only a last resort
 why_not | the reasons why it gets no traffic
 source | where the worker daemon found the machine, such as Docker or Consul

@@ -27,10 +27,8 @@ const (
 	stableAfter    = 10 * time.Second
 	messagesPerSec = 10 // a global node that sends more waits, and costs this process no more
 	messageBurst   = 50
+	MaxReturned    = 256 // revocations in one call of ReturnRevocations
 )
-
-// MaxReturned limits the revocations in one call of ReturnRevocations.
-const MaxReturned = 256
 
 // follower follows one global node after the other.
 type follower struct {
