@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
@@ -32,7 +33,7 @@ func (n *Node) openStore(ctx context.Context) (err error) {
 	}
 	n.db, err = sqlite.Open(ctx, sqlite.Config{
 		Path: n.cfg.dbPath(), Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: record.Node(n.cfg.Node),
-		Definitions: true, Tables: table.All(), Views: table.Views(),
+		Definitions: true, Tables: table.All(), Views: table.Views(), Review: sqladvice.Review,
 		Durability: n.cfg.Durability, SetAside: true, MaxWithheld: n.cfg.MaxWithheld, Program: n.cfg.Version,
 		Budget:   budget,
 		Progress: n.watchdog.Loop("store", loopTimeout).Mark, Trip: n.cfg.Trip,

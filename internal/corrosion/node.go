@@ -39,7 +39,8 @@ func (n *Node) String() string { return "Firebreak" }
 
 func (n *Node) selectExpr(column string, _ bool) string { return quote(column) }
 
-func (n *Node) bind(s *statement, v record.Value) { s.add("?", v) }
+// bind adds a stored value. The plus keeps the node from reviewing it as a value that a user has chosen.
+func (n *Node) bind(s *statement, v record.Value) { s.add("+?", v) }
 
 // nodeError removes gRPC's wording from an error, and recognizes refusals.
 func nodeError(err error) error {

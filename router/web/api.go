@@ -89,7 +89,7 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "List the records of one machine, one for each worker that has published it", Serve: h.cached(h.machine)},
 		{Method: "POST", Path: "/api/v1/query", Summary: "Run a SELECT in all regions, or in selected regions", SQL: true, Query: []string{"region", "app", "max_rows", "merged"},
 			QueryDoc: map[string]string{"merged": "true runs the statement once, over the rows of all regions. The key 'region' of each row is then empty, and 'notices' says how the regions' tables differ."},
-			Stream:   `{"columns": […]}, {"region": …, "row": […]} …, {"end": {"rows", "complete", "coverage", "notices", "warnings"}}`, Serve: h.query},
+			Stream:   `{"columns": […]}, {"region": …, "row": […]} …, {"end": {"rows", "complete", "coverage", "notices"}}`, Serve: h.query},
 		{Method: "GET", Path: "/api/v1/watch", Summary: "Watch an app's machines in all regions; app=* watches all apps", Query: []string{"app"},
 			Stream: `{"region": …, "machine": …}, …` + live + "; the event 'settled' marks the end of a batch of changes", Event: watched{}, Serve: h.watch},
 	}

@@ -173,7 +173,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 		}
 		if end := resp.GetEnd(); end != nil {
 			b, err := json.Marshal(map[string]any{"end": queryEnd{
-				Rows: end.GetRows(), Satisfied: end.GetSatisfied(), Notices: end.GetNotices(), Warnings: h.queryWarnings(r.Context(), req, end),
+				Rows: end.GetRows(), Satisfied: end.GetSatisfied(), Notices: end.GetNotices(),
 				covered: covered{coverage.FromProtos(end.GetCoverage()), end.GetComplete()},
 			}})
 			if err != nil {
@@ -190,7 +190,6 @@ type queryEnd struct {
 	Rows      uint64   `json:"rows"`
 	Satisfied bool     `json:"satisfied"`
 	Notices   []string `json:"notices,omitempty"`
-	Warnings  []string `json:"warnings,omitempty"`
 	covered
 }
 

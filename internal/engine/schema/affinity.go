@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -35,4 +36,14 @@ func (t Table) Affinity(declared string) Affinity {
 		return AffinityReal
 	}
 	return AffinityNumeric
+}
+
+// numberTypes matches the types for which numeric affinity is right. Times and truth values are
+// stored as numbers, or as texts that do not look like numbers.
+var numberTypes = regexp.MustCompile(`INT|^(NUM|DEC|BOOL|BIT|DATE|TIME|YEAR|MONEY|(BIG|SMALL)?SERIAL)`)
+
+// ConvertsText reports whether a declared type such as UUID probably stands for text, although
+// SQLite turns text that looks like a number into that number. It does not apply to STRICT tables.
+func ConvertsText(declared string) bool {
+	return Table{}.Affinity(declared) == AffinityNumeric && !numberTypes.MatchString(declared)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 )
 
 // Statement is a query whose result does not depend on the order in which rows are stored.
@@ -172,11 +174,37 @@ var grammar = map[string][]string{
 	"glob":      {"'a*'", "'[A-Z]*'", "'1*'", "'*0'"},
 }
 
-// Draw returns a random statement about the tables of [Schema].
+// Draw returns a random statement about the tables of [Schema] that a node accepts.
 func Draw(rng *rand.Rand) Statement {
-	d := drawing{rng: rng, pair: pick(rng, pairs)}
-	sql := d.expand("{statement}")
-	return Statement{SQL: sql, Args: d.args, Ordered: ordered(sql)}
+	for {
+		d := drawing{rng: rng, pair: pick(rng, pairs)}
+		sql := d.expand("{statement}")
+		s := Statement{SQL: sql, Args: d.args, Ordered: ordered(sql)}
+		if !Refused(s) && !Refused(s.Inline()) {
+			return s
+		}
+	}
+}
+
+// declared has the columns of each table of Schema.
+var declared = func() map[string][]dbfile.Column {
+	all := map[string][]dbfile.Column{}
+	for _, create := range regexp.MustCompile(`TABLE (\w+) \(([^;]*)\);`).FindAllStringSubmatch(Schema, -1) {
+		for item := range strings.SplitSeq(create[2], ",") {
+			words := append(strings.Fields(item), "")
+			all[create[1]] = append(all[create[1]], dbfile.Column{Name: words[0], Type: words[1]})
+		}
+	}
+	for _, t := range tables {
+		all[t.name] = append(all[t.name], dbfile.Column{Name: t.region})
+	}
+	return all
+}()
+
+// Refused reports whether a statement orders a number against text, and so gets no answer.
+func Refused(s Statement) bool {
+	check := sqladvice.Review(s.SQL, declared)
+	return check != nil && check(s.Args) != nil
 }
 
 // drawing is a statement that is being written from left to right.

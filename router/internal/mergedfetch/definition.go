@@ -17,7 +17,7 @@ import (
 // need only SQL, so nodes of every release can answer.
 const (
 	definitionValue = `json_object('Name', lower(s.name), 'SQL', s.sql, 'Columns',
-		json((SELECT json_group_array(json_array(name, type)) FROM pragma_table_xinfo(s.name))))`
+		json((SELECT json_group_array(json_array(name, type, dflt_value)) FROM pragma_table_xinfo(s.name))))`
 	definitionFrom = `sqlite_schema AS s WHERE s.type IN ('table', 'view') AND lower(s.name) IN (SELECT value FROM json_each(?1))`
 )
 
@@ -52,7 +52,7 @@ func mentioned(sql string) []string {
 func parseDefinition(text string) (table string, columns []mergedsql.Column, err error) {
 	var d struct {
 		Name, SQL string
-		Columns   [][2]string
+		Columns   [][3]string
 	}
 	if len(text) > maxDefinition {
 		return "", nil, fmt.Errorf("it is over the limit of %d bytes", maxDefinition)
@@ -69,7 +69,7 @@ func parseDefinition(text string) (table string, columns []mergedsql.Column, err
 			return "", nil, errors.New("the name of a column is invalid or repeated")
 		}
 		affinity := schema.Table{Strict: strict}.Affinity(schema.Upper(c[1]))
-		columns = append(columns, mergedsql.Column{Name: c[0], Affinity: affinity, Collation: collations[schema.Lower(c[0])]})
+		columns = append(columns, mergedsql.Column{Name: c[0], Affinity: affinity, Collation: collations[schema.Lower(c[0])], Type: c[1], Default: c[2]})
 	}
 	return d.Name, columns, nil
 }

@@ -72,6 +72,9 @@ func (f *testFleet) ask(ctx context.Context, region fleet.Region, r *mergedfetch
 	defer f.mu.Unlock()
 	f.asked = append(f.asked, string(region))
 	f.requests += r.SQL
+	if sqltest.Refused(sqltest.Statement{SQL: r.SQL, Args: r.Args}) {
+		return mergedfetch.Answer{Part: coverage.Part{Region: region, State: coverage.Refused, Detail: "doubtful"}, Invalid: true}
+	}
 	_, err := f.regions[region].Stored(r.SQL, func(row []record.Value) error {
 		f.fetched += int(min(row[0].Int, 1))
 		return rows.Add(row)

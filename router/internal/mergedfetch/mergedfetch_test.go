@@ -217,3 +217,20 @@ func TestWhatHasNoMergedMeaningIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestADoubtfulStatementIsRefused(t *testing.T) {
+	f := newFleet(t)
+	for sql, want := range map[string]string{
+		"SELECT id FROM vms WHERE created > datetime('now')": "write unixepoch(datetime('now'))",
+		`SELECT "regoin" FROM vms`:                           "a word in double quotes is a name",
+		`SELECT id FROM vms WHERE "stat" = 'a'`:              `for the column, write "state"`,
+	} {
+		if _, _, err := f.run(sqltest.Statement{SQL: sql}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", sql, err)
+		}
+	}
+}
+
+func TestRegionsAcceptAComparisonThatIsSpelledOut(t *testing.T) {
+	newFleet(t).expect("SELECT count(*) FROM vms WHERE created > CAST('a' AS TEXT)", "[[0]]")
+}

@@ -9,9 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 )
 
 // maxChanges limits how often a region's definitions may change during one statement.
@@ -112,6 +115,9 @@ func (s *statement) plan(ctx context.Context) error {
 	s.united = s.unite()
 	s.tables = nil
 	s.scans, s.invalid = s.fetcher.Engine.Scans(ctx, mergedsql.Statement{SQL: s.SQL, Args: s.Args, Tables: s.united})
+	if s.invalid == nil {
+		s.invalid = s.review()
+	}
 	if s.invalid != nil {
 		s.scans = nil
 		if mayDependOnTables(s.invalid) {
@@ -135,10 +141,24 @@ func (s *statement) plan(ctx context.Context) error {
 	return nil
 }
 
+// review refuses what a node would refuse.
+func (s *statement) review() error {
+	tables := map[string][]dbfile.Column{}
+	for _, t := range s.united {
+		for _, c := range t.Columns {
+			tables[t.Name] = append(tables[t.Name], dbfile.Column{Name: schema.Lower(c.Name), Type: c.Type, Default: c.Default})
+		}
+	}
+	if check := sqladvice.Review(s.SQL, tables); check != nil {
+		return check(s.Args)
+	}
+	return nil
+}
+
 // mayDependOnTables reads the message, because SQLite has one code for all errors in a statement.
 func mayDependOnTables(err error) bool {
 	_, limit := errors.AsType[*mergedsql.LimitError](err)
-	return !limit && slices.ContainsFunc([]string{"no such table", "column", "out of range"}, func(part string) bool {
+	return !limit && slices.ContainsFunc([]string{"no such table", "column", "out of range", sqladvice.Refusal}, func(part string) bool {
 		return strings.Contains(err.Error(), part)
 	})
 }

@@ -25,6 +25,9 @@ func unite(regions []*region) []mergedsql.Table {
 				case i < 0:
 					all[name] = append(all[name], c)
 				case all[name][i].Affinity != c.Affinity && (c.Numeric() || all[name][i].Numeric()):
+					if !all[name][i].Numeric() {
+						all[name][i].Type = c.Type
+					}
 					all[name][i].Affinity = schema.AffinityNumeric // so 80 and '80' are equal
 				}
 			}

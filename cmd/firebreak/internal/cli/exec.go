@@ -49,7 +49,6 @@ RETURNING, and the changesets that were written, which 'firebreak wait' accepts.
 			if err != nil {
 				return err
 			}
-			e.warnAboutSQL(done.Warnings)
 			return printExecuted(&e.printer, done)
 		},
 	})
@@ -122,5 +121,4 @@ results | one object for each statement:
   columns, rows | the result of RETURNING
 changed | number of rows that are new or have different values
 delayed_ms | how long the node delayed the write to limit its write rate
-warnings | where SQLite probably reads a statement differently than you meant it
 `

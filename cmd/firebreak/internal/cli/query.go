@@ -84,14 +84,7 @@ func printQuery(p *printer, a query.Answer) error {
 	for _, notice := range a.Notices {
 		p.note("%s", notice)
 	}
-	p.warnAboutSQL(a.Warnings)
 	return cmp.Or(a.Err(), client.AnswerError(true, a.Enough()))
-}
-
-func (p *printer) warnAboutSQL(warnings []string) {
-	for _, warning := range warnings {
-		p.note("warning: %s", warning)
-	}
 }
 
 // queryTable returns the heading and the rows of an answer. If rows name their regions, these are
@@ -137,7 +130,6 @@ const queryJSON = `
 columns, rows |
 regions | the region of each row, in the order of 'rows'; absent with --merged or --reduce, and from a node
 notices | with --merged: tables or columns that differ between regions
-warnings | where SQLite probably reads the statement differently than you meant it
 satisfied | with --policy any or quorum: true if enough regions are included in the answer
 `
 
@@ -145,5 +137,5 @@ const queryLinesJSON = `
 With ndjson, the lines are:
 columns | the first line: the column names
 region, row | one line for each row
-end | the last line, with the keys 'coverage', 'complete', 'satisfied', 'notices' and 'warnings'
+end | the last line, with the keys 'coverage', 'complete', 'satisfied' and 'notices'
 `

@@ -66,7 +66,7 @@ not answer. A script that had only such errors exits with 4.`,
 				return e.runShell(c.Context(), cfg, "all regions, read-only", args)
 			}
 			return e.client.Session(c.Context(), func(ctx context.Context, conn *client.Conn) error {
-				cfg.DB = query.Node{Conn: conn, Timeout: e.client.Timeout(), Local: local, Warn: true}
+				cfg.DB = query.Node{Conn: conn, Timeout: e.client.Timeout(), Local: local}
 				return e.runShell(ctx, cfg, conn.At.String(), args)
 			})
 		},

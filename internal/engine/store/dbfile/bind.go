@@ -86,6 +86,8 @@ type Statement struct {
 	SQL   string
 	Args  []record.Value
 	Named map[string]record.Value // names include their prefix, as in ":p"
+
+	Reviewed bool // the caller has checked its comparisons, so the [Reviewer] is not asked
 }
 
 // size returns the bytes of the text and the parameters.

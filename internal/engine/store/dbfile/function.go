@@ -23,7 +23,7 @@ func (c *Conn) addFunctions() error {
 	if err != nil {
 		return err
 	}
-	err = native.AddFunctions(s.Native)
+	err = errors.Join(native.AddFunctions(s.Native), native.SeparateText(s.Native))
 	for name, f := range addedFunctions {
 		err = errors.Join(err, c.Driver.RegisterFunc(name, f, true))
 	}

@@ -22,6 +22,7 @@ type Guard struct {
 	active bool
 	denied string                    // why the last statement was refused
 	Wrote  []string                  // tables that the statement writes
+	read   []string                  // tables and views that it reads
 	DDL    bool                      // it is CREATE or DROP
 	stores bool                      // it is CREATE without a SELECT, so its expressions become a part of the schema
 	plans  bool                      // it is EXPLAIN, which runs nothing
@@ -97,6 +98,9 @@ func (g *Guard) judge(op int, a, b string) string {
 	case OpRead:
 		if strings.HasPrefix(a, "_fb_local_") {
 			return "reading " + a
+		}
+		if !slices.Contains(g.read, a) {
+			g.read = append(g.read, a)
 		}
 		return ""
 	case OpFunction:
@@ -196,12 +200,15 @@ func (c *Conn) PrepareUser(sql string, allowed ...string) (*sqlite3.SQLiteStmt, 
 		if noRowID.MatchString(err.Error()) {
 			return nil, fmt.Errorf("%w: a replicated table has no rowid, because nodes would number its rows differently: use its primary key", err)
 		}
+		if m := unknownName.FindStringSubmatch(err.Error()); m != nil {
+			return nil, c.adviseName(sql, m[1])
+		}
 	}
 	return s, err
 }
 
 // noRowID matches SQLite's errors for a rowid that a table does not have.
-var noRowID = regexp.MustCompile(`(?i)(no such column: (.*\.)?|has no column named )(rowid|_rowid_|oid)$`)
+var noRowID = regexp.MustCompile(`(?i)(no such column: (.*\.|")?|has no column named )(rowid|_rowid_|oid)($|")`)
 
 func (c *Conn) prepareUser(sql string, allowed []string) (*sqlite3.SQLiteStmt, error) {
 	stmt, keyword, err := sqltext.Single(sql)
@@ -217,6 +224,7 @@ func (c *Conn) prepareUser(sql string, allowed []string) (*sqlite3.SQLiteStmt, e
 	g := c.Guard
 	was := g.active
 	g.active, g.denied, g.Wrote, g.made, g.DDL = true, "", nil, "", keyword == "CREATE" || keyword == "DROP"
+	g.read = nil
 	g.plans = keyword == "EXPLAIN"
 	g.stores = keyword == "CREATE" && !slices.ContainsFunc(sqltext.Lex(stmt), func(t sqltext.Token) bool { return t.Is("SELECT") })
 	s, err := c.Driver.Prepare(stmt)

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/mattn/go-sqlite3"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
 const (
@@ -23,13 +25,16 @@ type UserStatements struct {
 	schema int64
 	Stmts  map[string]*UserStatement
 	uses   uint64
+
+	columns map[string][]Column // of the tables that statements have used, by name
 }
 
 // UserStatement is a prepared statement of a user.
 type UserStatement struct {
 	Stmt  *sqlite3.SQLiteStmt
-	Wrote []string // tables that it may write
-	DDL   bool     // it is CREATE or DROP
+	Wrote []string                        // tables that it may write
+	DDL   bool                            // it is CREATE or DROP
+	check func(args []record.Value) error // of the review; may be nil
 	used  uint64
 }
 
@@ -41,6 +46,7 @@ func (p *UserStatements) SetSchema(tables any, schema int64) bool {
 	}
 	_ = p.close()
 	p.tables, p.schema = tables, schema
+	p.columns = map[string][]Column{}
 	return true
 }
 
@@ -53,7 +59,7 @@ func (p *UserStatements) Take(sql string) *UserStatement {
 }
 
 // PrepareRead returns a prepared statement that reads.
-func (c *Conn) PrepareRead(sql string) (*UserStatement, error) {
+func (c *Conn) PrepareRead(sql string, review Reviewer) (*UserStatement, error) {
 	was := c.Guard.active
 	c.Guard.active = false // the guard is for statements of users
 	schema, err := c.Row("PRAGMA schema_version")
@@ -71,15 +77,21 @@ func (c *Conn) PrepareRead(sql string) (*UserStatement, error) {
 	if u := c.Users.Take(sql); u != nil {
 		return u, nil
 	}
-	p, err := c.PrepareUser(sql, ReadingWords...)
-	if err != nil {
-		return nil, err
-	}
-	if !p.Readonly() && !c.Guard.plans {
-		_ = p.Close()
+	u, err := c.PrepareReviewed(sql, review, ReadingWords...)
+	if err == nil && !u.Stmt.Readonly() && !c.Guard.plans {
+		_ = u.Stmt.Close()
 		return nil, errors.New("statement writes, but this request is read-only")
 	}
-	return &UserStatement{Stmt: p}, nil
+	return u, err
+}
+
+// Bind is [Bind], and fails if the review refuses the values.
+func (u *UserStatement) Bind(s Statement) ([]record.Value, error) {
+	args, err := Bind(u.Stmt, s)
+	if err == nil && u.check != nil && !s.Reviewed {
+		err = u.check(args)
+	}
+	return args, err
 }
 
 // Put keeps a statement that has run without an error. One with large parameters is closed

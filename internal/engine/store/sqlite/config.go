@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
@@ -52,6 +53,7 @@ type Config struct {
 	Definitions bool                  // users can define further replicated tables
 	Stagger     time.Duration         // period over which the nodes spread schema changes that block writes; zero means 30s
 	Views       []string              // CREATE VIEW statements, run at every open
+	Review      dbfile.Reviewer       // may refuse users' statements; nil for none
 	Peers       bool                  // writes wait for Begin, because peers may have later rows of this node
 	Durability  Durability            // zero means Fsync
 	Budget      Budget                // for writes of this node; zero means no limit

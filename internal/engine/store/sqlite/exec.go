@@ -78,6 +78,10 @@ func (db *DB) exec(ctx context.Context, r Request) ([]Affected, store.Commit, er
 		ctx, stop := db.limitTime(ctx, r.Timeout)
 		defer stop()
 		defer x.c.LimitUser()()
+		if moves { // only schema files, which have to load as they are, may have text in double quotes
+			native.QuotedTextInCreate(x.db.writer.capture.any, false)
+			defer native.QuotedTextInCreate(x.db.writer.capture.any, true)
+		}
 		x.db.writer.capture.setRowID(0)
 		out = make([]Affected, len(r.Statements))
 		returned := 0
@@ -123,13 +127,15 @@ var writingWords = []string{"INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"}
 // statements do not stay prepared then, since it may be rolled back.
 func (x *tx) exec(ctx context.Context, s dbfile.Statement, local, moves bool, out *Affected) error {
 	var u *dbfile.UserStatement
-	if !moves {
+	if moves {
+		x.c.Users.SetSchema(new(int), -1) // equal to no other schema
+	} else {
 		x.c.Users.SetSchema(x.db.tables(), x.db.locals.schema)
 		u = x.c.Users.Take(s.SQL)
 	}
 	if u == nil {
 		var err error
-		if u, err = prepareWrite(x.c, s.SQL, local); err != nil {
+		if u, err = prepareWrite(x.c, s.SQL, local, x.db.cfg.Review); err != nil {
 			return err
 		}
 	}
@@ -148,24 +154,21 @@ func (x *tx) exec(ctx context.Context, s dbfile.Statement, local, moves bool, ou
 
 // prepareWrite prepares a statement of a user that writes rows. With local set, it may also create
 // or drop a table.
-func prepareWrite(c *dbfile.Conn, sql string, local bool) (*dbfile.UserStatement, error) {
+func prepareWrite(c *dbfile.Conn, sql string, local bool, review dbfile.Reviewer) (*dbfile.UserStatement, error) {
 	allowed := writingWords
 	if local {
 		allowed = append(slices.Clone(allowed), "CREATE", "DROP")
 	}
-	p, err := c.PrepareUser(sql, allowed...)
-	if err != nil {
-		return nil, err
-	}
-	if p.Readonly() {
-		_ = p.Close()
+	u, err := c.PrepareReviewed(sql, review, allowed...)
+	if err == nil && u.Stmt.Readonly() {
+		_ = u.Stmt.Close()
 		return nil, errors.New("statement does not write: use a query to read rows")
 	}
-	return &dbfile.UserStatement{Stmt: p, Wrote: c.Guard.Wrote, DDL: c.Guard.DDL}, nil
+	return u, err
 }
 
 func (x *tx) runUser(ctx context.Context, u *dbfile.UserStatement, s dbfile.Statement, out *Affected) error {
-	args, err := dbfile.Bind(u.Stmt, s)
+	args, err := u.Bind(s)
 	if err != nil {
 		return err
 	}

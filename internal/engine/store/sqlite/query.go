@@ -98,7 +98,7 @@ func (db *DB) query(ctx context.Context, q Query, row func([]string, store.Row) 
 	if err == nil {
 		defer pool.Put(c)
 		err = limitMemory(limit.Memory, func() (err error) {
-			res, err = read(ctx, c, q, limit, cut, row)
+			res, err = db.readQuery(ctx, c, q, limit, cut, row)
 			return err
 		})
 		if err != nil && c.Temp.Over() {
@@ -119,11 +119,11 @@ func limitMemory(bytes int64, run func() error) (err error) {
 	return err
 }
 
-// read runs a query on a connection, where its statement stays prepared.
-func read(ctx context.Context, c *dbfile.Conn, q Query, limit Limits, cut bool, row func([]string, store.Row) error) (res Result, err error) {
+// readQuery runs a query on a connection, where its statement stays prepared.
+func (db *DB) readQuery(ctx context.Context, c *dbfile.Conn, q Query, limit Limits, cut bool, row func([]string, store.Row) error) (res Result, err error) {
 	c.Temp.Over() // clears the flag of an earlier query
 	stmt := Statement{SQL: q.SQL, Args: q.Args, Named: q.Named}
-	u, err := c.PrepareRead(stmt.SQL)
+	u, err := c.PrepareRead(stmt.SQL, db.cfg.Review)
 	if err != nil {
 		return res, err
 	}
@@ -134,7 +134,7 @@ func read(ctx context.Context, c *dbfile.Conn, q Query, limit Limits, cut bool, 
 		}
 		c.Users.Put(stmt, u)
 	}()
-	args, err := dbfile.Bind(u.Stmt, stmt)
+	args, err := u.Bind(stmt)
 	if err != nil {
 		return res, err
 	}

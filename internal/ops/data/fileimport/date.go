@@ -68,6 +68,9 @@ func (s datedSource) Each(ctx context.Context, fn func(Row) error) error {
 				continue
 			}
 			v, err := s.dates.convert(r.Values[i])
+			if v != r.Values[i] && v == (record.Value{}) && contains(s.table.Required, r.Columns[i]) {
+				err = errors.New("is no date, and the column is NOT NULL: give a date, remove the row, or use --dates keep to store the empty text")
+			}
 			if err != nil {
 				return exit.Usagef("%s, column %s: %.40q %w", r.Place, r.Columns[i], sqlvalue.Text(r.Values[i]), err)
 			}
@@ -90,8 +93,8 @@ const maxSerial = 100_000
 // convert returns the value to store. Its error continues a sentence that begins with the value.
 func (d Dates) convert(v record.Value) (record.Value, error) {
 	text := strings.TrimSpace(sqlvalue.Text(v))
-	if v == (record.Value{}) || text == "" {
-		return v, nil
+	if v == (record.Value{}) || text == "" { // the empty text would be earlier than every date
+		return record.Value{}, nil
 	}
 	if isISO(text) {
 		return record.Of(text), nil

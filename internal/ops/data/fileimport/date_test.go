@@ -67,7 +67,7 @@ func TestDatesThatSQLWouldMisreadAreRefusedBeforeAnythingIsWritten(t *testing.T)
 func TestISODatesAndUnixTimesAreStoredAsTheyAre(t *testing.T) {
 	n := startDated(t)
 	for _, value := range []string{
-		"", "2026-03", "2026-03-04", "2026-03-04 10:00", "2026-03-04T10:00:00Z", "2026-03-04 10:00:00.123456+02",
+		"2026-03", "2026-03-04", "2026-03-04 10:00", "2026-03-04T10:00:00Z", "2026-03-04 10:00:00.123456+02",
 		"2026-03-04T10:00:00-0330", "2026-03-04 10:00:00 +0000 UTC", "0", "1772618400", "1772618400000", "2461103.5",
 	} {
 		for kind, text := range datedFiles("at", value) {
@@ -79,5 +79,33 @@ func TestISODatesAndUnixTimesAreStoredAsTheyAre(t *testing.T) {
 	}
 	if got := n.text("csv", "dated", "id,day,at,note\nc,,-,04/03/2026\n", withNull("-")); got.code != 0 {
 		t.Errorf("no dates, and a text column: %v", got)
+	}
+}
+
+func TestAnEmptyDateIsNULLOrRefused(t *testing.T) {
+	n := startDated(t)
+	for kind, text := range datedFiles("at", "") {
+		if got := n.text(kind, "dated", text, detected); got.code != 0 || n.Rows("SELECT at FROM dated WHERE id = 'b'") != "[null]" {
+			t.Errorf("%s: %v", kind, got)
+		}
+	}
+	n.Exec("CREATE TABLE sales (id TEXT NOT NULL PRIMARY KEY, at TIMESTAMP NOT NULL)")
+	for _, empty := range []string{"", `""`, " "} {
+		got := n.text("csv", "sales", "id,at\na,2026-01-01\nTotal,"+empty+"\n", detected)
+		if got.code != 2 || !strings.Contains(got.err, "nothing was written: line 3, column at") || n.Rows("SELECT id FROM sales") != "" {
+			t.Errorf("%q: %v", empty, got)
+		}
+	}
+	if got := n.dates(fileimport.KeepDates).text("csv", "sales", "id,at\nTotal,\n", detected); got.code != 0 || n.Rows("SELECT at FROM sales") != `[""]` {
+		t.Errorf("the remedy: %v", got)
+	}
+}
+
+func TestARowWhoseTextWouldBecomeANumberIsRefused(t *testing.T) {
+	n := startTarget(t)
+	n.Exec("CREATE TABLE parts (id UUID NOT NULL PRIMARY KEY, doc JSON)")
+	got := n.text("csv", "parts", "id,doc\na,42\n0012,{}\n", detected)
+	if got.code == 0 || !strings.Contains(got.err, "line 3: refused") || !strings.Contains(got.err, "parts.id") || n.Rows("SELECT * FROM parts") != `["a",42]` {
+		t.Errorf("%v", got)
 	}
 }

@@ -28,7 +28,6 @@ type Answer struct {
 	ended  bool  // End has arrived
 	cut    error // the error that ended the stream
 
-	routerEnd *routerpb.QueryEnd // End as a router has sent it
 }
 
 // End says which regions an answer covers.
@@ -37,7 +36,6 @@ type End struct {
 	Complete  bool             `json:"complete"`
 	Satisfied *bool            `json:"satisfied,omitempty"` // with the policy any or quorum
 	Notices   []string         `json:"notices,omitempty"`   // for people: how the regions' tables differ
-	Warnings  []string         `json:"warnings,omitempty"`  // for people: the statement probably means something else than intended
 }
 
 // Region returns the region of the row at an index. It is empty for the rows of a single node, and
@@ -82,7 +80,6 @@ func FromRouter(ctx context.Context, conn *client.Conn, req *routerpb.QueryReque
 		a.merged = a.merged || m.GetMerged()
 		if end := m.GetEnd(); end != nil {
 			a.End = End{Coverage: coverage.EntriesOf(end.GetCoverage()), Complete: end.GetComplete(), Satisfied: new(end.GetSatisfied()), Notices: end.GetNotices()}
-			a.routerEnd = end
 			a.ended = true
 		}
 	})

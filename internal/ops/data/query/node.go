@@ -24,7 +24,6 @@ type Node struct {
 	Conn    *client.Conn
 	Timeout time.Duration // for each request; required
 	Local   bool          // allow CREATE and DROP of local tables
-	Warn    bool          // look for warnings about the statements, which a person has written
 }
 
 // Statement is SQL with the values of its parameters.
@@ -37,7 +36,6 @@ type Statement struct {
 type Executed struct {
 	Results []Result `json:"results"`
 	Written
-	Warnings []string `json:"warnings,omitempty"` // as in End
 }
 
 // Result is the result of one statement of a transaction.
@@ -88,7 +86,6 @@ func (n Node) Read(ctx context.Context, sql string, args ...record.Value) (Answe
 	if !a.ended {
 		return Answer{}, errors.New("the answer is incomplete: run the query again")
 	}
-	a.Warnings = n.warnings(ctx, Statement{sql, args})
 	return a, nil
 }
 
@@ -98,7 +95,6 @@ func (n Node) ReadSchema(ctx context.Context, sql string) (Answer, error) { retu
 // Write runs statements as one transaction. Its error has the node's gRPC status; pass it to
 // [client.PlainError] before a user sees it.
 func (n Node) Write(ctx context.Context, statements ...Statement) (Executed, error) {
-	warnings := n.warnings(ctx, statements...) // first, because the statements may delete the rows that tell
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	req := &regionpb.ExecRequest{LocalTables: n.Local}
@@ -114,7 +110,7 @@ func (n Node) Write(ctx context.Context, statements ...Statement) (Executed, err
 		return Executed{}, err
 	}
 	w := reply.GetWritten()
-	out := Executed{Warnings: warnings, Written: Written{
+	out := Executed{Written: Written{
 		Changed: w.GetChanged(), DelayedMs: w.GetDelayedMs(),
 		Points: client.PointTexts(w.GetPoints()), Standing: client.PointTexts(w.GetStanding()),
 	}}
@@ -136,7 +132,7 @@ func Exec(ctx context.Context, c *client.Client, text string, args []string, loc
 		return out, exit.With(exit.Usage, err)
 	}
 	err = c.Session(ctx, func(ctx context.Context, conn *client.Conn) error {
-		out, err = Node{Conn: conn, Timeout: c.Timeout(), Local: local, Warn: true}.Write(ctx, statements...)
+		out, err = Node{Conn: conn, Timeout: c.Timeout(), Local: local}.Write(ctx, statements...)
 		return client.PlainError(err)
 	})
 	return out, err

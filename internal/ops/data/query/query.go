@@ -14,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -60,9 +59,6 @@ func runOnRouter(ctx context.Context, c *client.Client, cfg Config, args sqlvalu
 			return err
 		}
 		a, _ = FromRouter(ctx, conn, req)
-		if len(a.Columns) > 0 && a.ended {
-			a.Warnings = routerWarnings(ctx, conn, sqladvice.Statement{SQL: cfg.SQL, Args: args, Merged: cfg.Merged}, a.routerEnd)
-		}
 		return a.unusable()
 	})
 	if cfg.Policy == "all" {
@@ -82,9 +78,6 @@ func runOnNode(ctx context.Context, c *client.Client, cfg Config, args sqlvalue.
 	}
 	err = c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
 		a, _ = FromNode(ctx, conn, req)
-		if a.ended {
-			a.Warnings = nodeWarnings(ctx, conn, Statement{cfg.SQL, args})
-		}
 		return a.unusable()
 	})
 	return a, err

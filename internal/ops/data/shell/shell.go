@@ -202,7 +202,6 @@ func (s *shell) execute(ctx context.Context, sql string) (Result, error) {
 	if err != nil || len(e.Results) == 0 {
 		return Result{}, client.PlainError(err)
 	}
-	s.printWarnings(e.Warnings)
 	r := e.Results[0]
 	return Result{r.Columns, r.Rows, &Write{r.Affected, e.Points, e.Standing, e.Summary()}}, nil
 }
@@ -210,13 +209,6 @@ func (s *shell) execute(ctx context.Context, sql string) (Result, error) {
 func (s *shell) printNotices(a query.Answer) {
 	for _, notice := range a.Notices {
 		fmt.Fprintln(s.Err, printable.Line(notice))
-	}
-	s.printWarnings(a.Warnings)
-}
-
-func (s *shell) printWarnings(warnings []string) {
-	for _, warning := range warnings {
-		fmt.Fprintln(s.Err, "warning:", printable.Line(warning))
 	}
 }
 

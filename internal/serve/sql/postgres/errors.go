@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 )
 
 const dialectHint = "Statements are in SQLite's dialect, not in PostgreSQL's."
@@ -39,6 +40,7 @@ var sqliteErrors = [...]struct {
 	{"unrecognized token", sqlstate.SyntaxError, dialectHint},
 	{"incomplete input", sqlstate.SyntaxError, ""},
 	{"is not allowed here", sqlstate.NotPermitted, ""},
+	{sqladvice.Refusal, sqlstate.TypeMismatch, ""},
 	{"datatype mismatch", sqlstate.TypeMismatch, ""},
 	{"cannot store", sqlstate.TypeMismatch, ""},
 	{"malformed JSON", sqlstate.BadData, ""},

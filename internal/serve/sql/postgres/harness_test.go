@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 )
 
 const tables = `
@@ -38,7 +39,7 @@ func openDB(t testing.TB, writeLimit time.Duration) *sqlite.DB {
 		t.Fatal(err)
 	}
 	db, err := sqlite.Open(t.Context(), sqlite.Config{
-		Path: filepath.Join(t.TempDir(), "node.db"), Fleet: "acme", Cluster: "region/iad", Node: "w1", Tables: defined,
+		Path: filepath.Join(t.TempDir(), "node.db"), Fleet: "acme", Cluster: "region/iad", Node: "w1", Tables: defined, Review: sqladvice.Review,
 		Durability: sqlite.OS, Limits: sqlite.Limits{Exec: cmp.Or(writeLimit, time.Minute)},
 	})
 	if err != nil {

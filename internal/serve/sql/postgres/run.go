@@ -151,7 +151,7 @@ func (s *session) write(ctx context.Context, st *statement, args []record.Value,
 		return "", err
 	}
 	q := s.query(st, args)
-	affected, err := s.transaction.writes.Exec(ctx, sqlite.Statement{SQL: q.SQL, Args: q.Args})
+	affected, err := s.transaction.writes.Exec(ctx, sqlite.Statement{SQL: q.SQL, Args: q.Args, Reviewed: true})
 	out.SetColumns(affected.Columns)
 	for i := 0; i < len(affected.Result) && err == nil; i++ {
 		err = out.Add("", affected.Result[i])

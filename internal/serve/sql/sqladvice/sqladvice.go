@@ -1,99 +1,122 @@
-// Package sqladvice finds the places where SQLite's meaning of a statement is probably not the
-// user's: a number compared with text, times of different formats, and an unknown name in double
-// quotes. The PostgreSQL port refuses or converts these. The command line and HTTP keep SQLite's
-// meaning, and add the warnings of this package.
-//
-// Advice may cost three small SELECTs, but only for a statement that has such a comparison or a quoted
-// name. If one of them fails, its advice is left out.
+// Package sqladvice refuses the comparisons whose meaning in SQLite is probably not the user's: of a
+// number with text, and of times in different formats. The error shows the right spelling. It depends
+// on the statement, its values and the declarations of the columns, and never on a row.
 package sqladvice
 
 import (
-	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 )
 
-// maxWarnings limits the warnings about the comparisons of one statement.
-const maxWarnings = 5
+// Refusal begins the text of every error of this package.
+const Refusal = "doubtful SQL: "
 
-// Statement is one statement in SQLite's dialect.
-type Statement struct {
-	SQL    string
-	Args   sqlvalue.Row
-	Merged bool // it runs once, over the rows of all regions
-}
-
-// RouterRequest returns the request for a Reader's statement, given the end of the user's answer. It asks
-// only the regions that have answered, so that advice never waits for a dead one.
-func (s Statement) RouterRequest(end *routerv1.QueryEnd) *routerv1.QueryRequest {
-	req := &routerv1.QueryRequest{Sql: s.SQL, Args: sqlvalue.ToRow(s.Args).GetValues(), Merged: s.Merged, Policy: routerv1.Policy_POLICY_ANY}
-	answered := &routerv1.Regions{}
-	for _, part := range coverage.FromProtos(end.GetCoverage()) {
-		if part.State == coverage.Live || part.State == coverage.Stale {
-			answered.Regions = append(answered.Regions, string(part.Region))
+// Review is a [dbfile.Reviewer]. It refuses a read that is wrong, and a write that may be wrong.
+func Review(sql string, tables map[string][]dbfile.Column) func([]record.Value) error {
+	tokens, err := pgrewrite.Lex(sql)
+	if err := checkCasts(tokens); err != nil {
+		return func([]record.Value) error { return err }
+	}
+	if err != nil || !slices.ContainsFunc(tokens, mayCompare) {
+		return nil
+	}
+	verb := sqltext.Verb(tokens)
+	r := review{writes: verb != "SELECT" && verb != "VALUES" && verb != "EXPLAIN", formats: map[[2]string]format{}}
+	types := pgrewrite.Schema{}
+	for table, columns := range tables {
+		for _, c := range columns {
+			declared := pgvalue.OfColumn(c.Type)
+			types[table] = append(types[table], pgvalue.Column{Name: c.Name, Type: declared})
+			if f, ok := declaredFormat(declared, c.Default); ok {
+				r.formats[[2]string{table, c.Name}] = f
+			}
 		}
 	}
-	if answered.Regions != nil {
-		req.Where = &routerv1.QueryRequest_Regions{Regions: answered}
-		req.Policy = routerv1.Policy_POLICY_ALL
-	}
-	return req
+	r.comparisons = pgrewrite.Comparisons(pgrewrite.Split(tokens)[0], types)
+	return r.check
 }
 
-// Reader runs a SELECT where the user's statement runs, and returns its rows.
-type Reader func(context.Context, Statement) ([]sqlvalue.Row, error)
-
-// Warnings returns the warnings about a statement. Each is one line with cause and remedy.
-func Warnings(ctx context.Context, s Statement, read Reader) []string {
-	tokens, err := pgrewrite.Lex(s.SQL)
-	statements := pgrewrite.Split(tokens)
-	if err != nil || len(statements) != 1 {
-		return nil
-	}
-	return slices.Concat(aboutNames(ctx, s, statements[0], read), aboutComparisons(ctx, s, statements[0], read))
-}
-
-// aboutNames lets SQLite prepare a SELECT again, with quotes that can only mean a name.
-func aboutNames(ctx context.Context, s Statement, tokens []pgrewrite.Token, read Reader) []string {
-	if verb := sqltext.Verb(tokens); verb != "SELECT" && verb != "VALUES" {
-		return nil
-	}
-	var strict strings.Builder
-	var names []string
-	copied := tokens[0].Pos
+// checkCasts refuses a cast to a type such as UUID, which gives the number at the start of a text.
+func checkCasts(tokens []pgrewrite.Token) error {
 	for i, t := range tokens {
-		if mayBeText(tokens, i) {
-			strict.WriteString(s.SQL[copied:t.Pos] + " " + pgrewrite.Backquote(t.Ident()) + " ")
-			names = append(names, t.Ident())
-			copied = t.End
+		if !t.Is("CAST") {
+			continue
+		}
+		inside, _ := sqltext.Inside(tokens, i+1)
+		if parts := sqltext.Split(inside, "AS"); len(parts) == 2 && schema.ConvertsText(schema.Upper(sqltext.Text(parts[1]))) {
+			return fmt.Errorf("%sa CAST to %.40s gives a number, because SQLite has no such type: write AS TEXT", Refusal, sqltext.Text(parts[1]))
 		}
 	}
-	if names == nil {
-		return nil
-	}
-	s.SQL = "SELECT * FROM (" + strict.String() + s.SQL[copied:tokens[len(tokens)-1].End] + ") LIMIT 0"
-	_, err := read(ctx, s)
-	if err == nil {
-		return nil
-	}
-	_, unknown, found := strings.Cut(err.Error(), "no such column: ")
-	if !found || !slices.Contains(names, unknown) {
-		return nil
-	}
-	return []string{fmt.Sprintf("%.60q is not a column, so SQLite reads it as text. Correct the name, or put text in single quotes.", unknown)}
+	return nil
 }
 
-// mayBeText reports whether the token at i is in double quotes, at a place where a string may stand.
-func mayBeText(tokens []pgrewrite.Token, i int) bool {
-	is := func(i int, words ...string) bool {
-		return i >= 0 && i < len(tokens) && slices.ContainsFunc(words, tokens[i].Is)
+// mayCompare spares the analysis to a statement that only stores values.
+func mayCompare(t pgrewrite.Token) bool {
+	return slices.ContainsFunc([]string{"WHERE", "SELECT", "FROM", "CASE", "IIF", "IF", "IN", "IS", "BETWEEN", "<", "<=", ">", ">=", "<>", "!="}, t.Is)
+}
+
+// review is what a statement's runs have in common.
+type review struct {
+	writes      bool
+	comparisons []pgrewrite.Comparison
+	formats     map[[2]string]format // by table and column
+}
+
+func (r review) check(args []record.Value) error {
+	for _, c := range r.comparisons {
+		if c.Parameter > 0 && c.Parameter <= len(args) {
+			c.Constant = args[c.Parameter-1]
+		}
+		about := r.aboutNumber
+		if c.Type.IsTime() {
+			about = r.aboutTime
+		}
+		if text := about(c); text != "" {
+			return fmt.Errorf("%s%.80s %s", Refusal, c.Expression, text)
+		}
 	}
-	return tokens[i].Kind == sqltext.Name && tokens[i].Text[0] == '"' && !is(i-1, ".", "AS", "JOIN") && !is(i+1, ".", "(")
+	return nil
+}
+
+// aboutNumber returns what is wrong with a comparison of a number with text, or "".
+func (r review) aboutNumber(c pgrewrite.Comparison) string {
+	const wrong = "is a number, but is compared with text, and SQLite puts every number before every text: "
+	isNumber := c.Constant.Type == record.Integer || c.Constant.Type == record.Real
+	if c.Type == pgvalue.Text && c.Computed && c.Ordered && c.Parameter > 0 && isNumber {
+		return "is text, but is compared with a number: give text, or compute a number, as unixepoch() does for a time"
+	}
+	if !c.Type.IsNumber() || c.Constant.Type != record.Text || isNumeral(c.Constant.Data) && !c.Computed {
+		return ""
+	}
+	// A column of numbers may hold text. A test for equality finds it, and a read may exclude it.
+	empty := c.Constant.Data == ""
+	risky := c.Ordered && !empty
+	if r.writes {
+		risky = c.Ordered || c.Negated && !empty
+	}
+	_, isTime := formatOf(c.Constant)
+	switch {
+	case isTime && (risky || r.writes || c.Parameter == 0):
+		return fmt.Sprintf(wrong+"write unixepoch(%.80s) for seconds, or unixepoch(%.80[1]s) * 1000 for milliseconds, as in the built-in tables", c.Other)
+	case !risky:
+		return ""
+	case isNumeral(c.Constant.Data):
+		return fmt.Sprintf(wrong+"write CAST(%.80s AS NUMERIC)", c.Other)
+	}
+	return fmt.Sprintf(wrong+"give a number; if the column holds text, write CAST(%.80s AS TEXT)", c.Expression)
+}
+
+// isNumeral reports whether a column of numbers converts a text to a number.
+func isNumeral(text string) bool {
+	_, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+	return err == nil && !strings.ContainsAny(text, "nNxX_") // Go also knows inf, NaN and 0x1p4
 }

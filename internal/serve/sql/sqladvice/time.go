@@ -1,29 +1,18 @@
 package sqladvice
 
 import (
-	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
-)
-
-// A column of times may hold any format, so its first rows must tell which.
-const (
-	sampledRows    = 100 // of each column, in each region
-	sampledColumns = 8
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 )
 
 // minUnixTime is a second of the year 2001. A smaller constant is not taken for a time.
 const minUnixTime = 1_000_000_000
-
-// column is a column of a table. Both names are in lower case.
-type column struct{ table, name string }
 
 // format is what decides whether two times compare correctly as they are stored.
 type format struct {
@@ -47,62 +36,48 @@ func formatOf(v record.Value) (format, bool) {
 	return format{separator: m[1], zone: m[3], midnight: strings.Trim(m[2], "0:.") == ""}, true
 }
 
-// fits reports whether a constant of this format compares correctly with stored times.
-func (f format) fits(stored format, ordered bool) bool {
+// declaredFormat returns the format of a column of times, if its default or its type tells it.
+func declaredFormat(t pgvalue.Type, defaultSQL string) (format, bool) {
+	if !t.IsTime() {
+		return format{}, false
+	}
+	if f, ok := formatOf(pgrewrite.Example(defaultSQL)); ok || t != pgvalue.Date {
+		return f, ok
+	}
+	return formatOf(record.Of(time.DateOnly))
+}
+
+// fits reports whether a constant of this format sorts correctly among stored times.
+func (f format) fits(stored format) bool {
 	switch {
 	case f.number || stored.number:
 		return f.number == stored.number
-	case ordered && f.separator == "": // a date sorts before every time of its day
+	case f.separator == "": // a date sorts before every time of its day
 		return true
-	case ordered && stored.separator == "": // but not before its own midnight
+	case stored.separator == "": // but not before its own midnight
 		return !f.midnight
 	}
-	return f.separator == stored.separator && (f.zone == stored.zone || ordered && f.zone == "")
+	return f.separator == stored.separator && (f.zone == stored.zone || f.zone == "")
 }
 
-// aboutTime returns the warning for a comparison with a column that has these values, or "".
-func aboutTime(c pgrewrite.Comparison, samples []record.Value) string {
+// aboutTime returns what may be wrong with a comparison of a time, or "". Only rows could prove a
+// read wrong if the format is not declared. A program's parameter usually has the format that it stores.
+func (r review) aboutTime(c pgrewrite.Comparison) string {
 	constant, isTime := formatOf(c.Constant)
-	i := slices.IndexFunc(samples, func(v record.Value) bool {
-		stored, ok := formatOf(v)
-		return ok && !constant.fits(stored, c.Ordered)
-	})
-	if !isTime || i < 0 {
-		return ""
-	}
-	name := oneLine(c.Expression)
-	remedy := "SQLite compares them as text. Put datetime() around both sides."
+	isText := c.Constant.Type == record.Text
+	stored, declared := r.formats[[2]string{c.Table, c.Column}]
+	as := "NUMERIC"
 	switch {
-	case samples[i].Type != record.Text:
-		remedy = "In SQLite, every number is less than every text. Give a number, such as unixepoch('2026-01-31') for seconds."
-	case constant.number:
-		remedy = fmt.Sprintf("In SQLite, every number is less than every text. Compare unixepoch(%.60s), which is in seconds.", name)
+	case !c.Ordered, !isTime && !isText, isTime && declared && constant.fits(stored):
+		return ""
+	case !r.writes && (!isTime || !declared || c.Parameter > 0):
+		return ""
+	case !isTime && !isNumeral(c.Constant.Data):
+		return fmt.Sprintf("is a time, but is compared with %.40q: give a time such as '2026-01-31 14:30:00'", c.Constant.Data)
+	case isTime && isText:
+		as = "TEXT"
 	}
-	return fmt.Sprintf("%.60s holds times such as %.40s, but is compared with a time of another format. %s", name, sqlvalue.Text(samples[i]), remedy)
-}
-
-// readSamples returns the first values of the compared columns that are declared as times.
-func readSamples(ctx context.Context, comparisons []pgrewrite.Comparison, read Reader) map[column][]record.Value {
-	var columns []column
-	var selects []string
-	for _, c := range comparisons {
-		one := column{c.Table, c.Column}
-		if !c.Type.IsTime() || c.Table == "" || slices.Contains(columns, one) || len(columns) == sampledColumns {
-			continue
-		}
-		selects = append(selects, fmt.Sprintf("SELECT %d, v FROM (SELECT t.%s AS v FROM %s AS t LIMIT %d) WHERE length(v) <= 40",
-			len(columns), schema.Quote(one.name), schema.Quote(one.table), sampledRows))
-		columns = append(columns, one)
-	}
-	if columns == nil {
-		return nil
-	}
-	rows, _ := read(ctx, Statement{SQL: strings.Join(selects, " UNION ALL ")})
-	samples := map[column][]record.Value{}
-	for _, row := range rows {
-		if len(row) == 2 && row[0].Int >= 0 && row[0].Int < int64(len(columns)) {
-			samples[columns[row[0].Int]] = append(samples[columns[row[0].Int]], row[1])
-		}
-	}
-	return samples
+	return fmt.Sprintf("may hold times of another format than %.80[2]s, and SQLite compares them as they are stored: "+
+		"write julianday(%.80[1]s, 'auto') and julianday(%.80[2]s, 'auto'); if all rows have that format, write CAST(%.80[2]s AS %[3]s) instead, which can use an index",
+		c.Expression, c.Other, as)
 }

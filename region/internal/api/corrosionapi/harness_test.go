@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 	"github.com/firebreak-dev/firebreak/region/actor"
 	"github.com/firebreak-dev/firebreak/region/internal/api/corrosionapi"
 )
@@ -62,7 +63,7 @@ func (s *server) start() {
 	if err == nil {
 		s.db, err = sqlite.Open(s.t.Context(), sqlite.Config{
 			Path: filepath.Join(s.dir, "node.db"), Fleet: "f", Cluster: "region/r", Node: "w1", Tables: tables, Durability: sqlite.OS,
-			Peers: s.waits,
+			Peers: s.waits, Review: sqladvice.Review,
 		})
 	}
 	if err != nil {

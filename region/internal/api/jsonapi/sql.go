@@ -1,12 +1,8 @@
 package jsonapi
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"encoding/json"
 	"net/http"
-	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,7 +10,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqladvice"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -50,7 +45,6 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 			if err != nil {
 				return err
 			}
-			b = withWarnings(b, h.warnings(r.Context(), stmt.SQL, args))
 			return out.Send("", "end", append(append([]byte(`{"end":`), b...), '}'))
 		}
 		return out.Flush()
@@ -63,30 +57,6 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out.End(err)
-}
-
-// warnings returns the warnings about a statement.
-func (h *handler) warnings(ctx context.Context, sql string, args []*clusterv1.Value) []string {
-	asked := sqladvice.Statement{SQL: sql, Args: sqlvalue.FromRow(&clusterv1.Row{Values: args})}
-	return sqladvice.Warnings(ctx, asked, func(ctx context.Context, s sqladvice.Statement) (rows []sqlvalue.Row, err error) {
-		req := &regionv1.QueryRequest{Sql: s.SQL, Args: sqlvalue.ToRow(s.Args).GetValues()}
-		err = h.cfg.API.Query(req, httpapi.SendTo(ctx, func(res *regionv1.QueryResponse) error {
-			for _, row := range res.GetRows() {
-				rows = append(rows, sqlvalue.FromRow(row))
-			}
-			return nil
-		}))
-		return rows, err
-	})
-}
-
-// withWarnings adds the key "warnings" to a JSON object that has other keys, if there are any warnings.
-func withWarnings(object []byte, warnings []string) []byte {
-	if len(warnings) == 0 {
-		return object
-	}
-	list, _ := json.Marshal(warnings) // strings always encode
-	return slices.Concat(bytes.TrimSuffix(object, []byte("}")), []byte(`,"warnings":`), list, []byte("}"))
 }
 
 // exec runs statements that write, in one transaction.

@@ -68,7 +68,7 @@ export async function sql(place) {
     h('div', {role: 'status'}, result && !result.waiting && !result.error && h('p', {class: 'lead'}, `${result.rows.length > maxRows ? 'More than ' : ''}${plural(Math.min(result.rows.length, maxRows), 'row')} in ${count(result.took)} ms`, result.end && from(result.end.coverage)),
       result?.error && h('p', {class: 'banner'}, name(result.error))),
     result?.end && gaps(result.end.coverage, result.end.complete),
-    [...result?.end?.warnings ?? [], ...result?.end?.notices ?? []].map(text => h('p', {class: 'banner', role: 'note'}, name(text))),
+    (result?.end?.notices ?? []).map(text => h('p', {class: 'banner', role: 'note'}, name(text))),
     result?.rows?.length > 0 && rowTable(result),
     result?.rows?.length > maxRows && h('p', {class: 'quiet'}, `Only the first ${count(maxRows)} rows are shown.`));
 

@@ -158,6 +158,6 @@ func TestClients(t *testing.T) {
 		t.Run("psql", w.psqlWhileDead)
 		t.Run("grafana", w.grafanaWhileDead)
 		t.Run("pgbouncer", w.poolerWhileDead)
-		t.Run("warnings", w.warningsWhileDead)
+		t.Run("refusals", w.refusalsWhileDead)
 	})
 }

@@ -27,6 +27,8 @@ type Column struct {
 	Collation string // NOCASE, RTRIM, or empty for BINARY
 	Source    Source
 	Hidden    bool // a statement may name the column, but * leaves it out
+
+	Type, Default string // as declared, for the review of a statement
 }
 
 // Numeric reports whether a comparison with the column converts text to a number.

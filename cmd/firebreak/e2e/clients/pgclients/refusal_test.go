@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
-// The port refuses misleading SQL. The command line and HTTP run it with SQLite's meaning, and warn.
-func (w *world) warningsWhileDead(t *testing.T) {
+// The command line and HTTP refuse misleading SQL, as the port does.
+func (w *world) refusalsWhileDead(t *testing.T) {
 	const recent = "SELECT count(*) FROM fleet_health WHERE since > "
 	router := []string{"--router", w.router.GRPC, "--ca", w.file("ca.pem"), "--cert", w.file("tool.pem"), "--key", w.file("tool.key")}
 	node := []string{"--socket", w.Socket(w.node)}
@@ -23,15 +23,14 @@ func (w *world) warningsWhileDead(t *testing.T) {
 		return exectest.Run(t, exec.CommandContext(t.Context(), w.binary, append(append(args, "--timeout=1m"), target...)...))
 	}
 	for sql, want := range map[string]string{
-		recent + "datetime('now', '-1 day')":         "Unix milliseconds",
+		recent + "datetime('now', '-1 day')":         "* 1000 for milliseconds",
 		recent + "unixepoch('2026-01-31') * 1000":    "",
-		`SELECT "regoin" FROM pets WHERE legs = 4`:   "is not a column",
+		`SELECT "regoin" FROM pets WHERE legs = 4`:   "is a name",
 		`SELECT "name" FROM "pets" WHERE name > 'a'`: "",
 	} {
 		for name, got := range map[string]string{
 			"query":            run(router, "query", sql).Err,
 			"query --merged":   run(router, "query", sql, "--merged").Err,
-			"query --json":     run(router, "query", sql, "--json").Out,
 			"query at a node":  run(node, "query", sql).Err,
 			"sql":              run(node, "sql", sql).Err,
 			"sql --merged":     run(router, "sql", strings.Replace(sql, "WHERE", "WHERE region = 'iad' AND", 1), "--merged").Err,
@@ -39,16 +38,16 @@ func (w *world) warningsWhileDead(t *testing.T) {
 			"HTTP with merged": post(t, w.router.HTTP, "?merged=true", sql),
 			"HTTP at a node":   post(t, w.node.HTTP, "", sql),
 		} {
-			if !strings.Contains(got, want) || strings.Contains(got, "warning") != (want != "") {
-				t.Errorf("%s, %s: want the warning %q in\n%s", name, sql, want, got)
+			if !strings.Contains(got, want) || want == "" && (strings.Contains(got, "doubtful") || strings.Contains(got, "no such")) {
+				t.Errorf("%s, %s: want the error %q in\n%s", name, sql, want, got)
 			}
 		}
 	}
-	if r := run(node, "query", recent+"datetime('now', '-1 day')"); r.Code != 0 || !strings.HasSuffix(r.Out, "\n0\n") {
-		t.Errorf("SQLite's answer has changed: %v", r)
+	if r := run(node, "query", recent+"datetime('now', '-1 day')"); r.Code == 0 {
+		t.Errorf("a refusal is no failure: %v", r)
 	}
 	for _, command := range []string{"exec", "sql"} {
-		if r := run(node, command, "DELETE FROM things WHERE n > date('now') AND owner = 'nobody'"); !strings.Contains(r.Err, "warning: n is a number") {
+		if r := run(node, command, "DELETE FROM things WHERE n > date('now') AND owner = 'nobody'"); r.Code == 0 || !strings.Contains(r.Err, "n is a number") {
 			t.Errorf("%s: %v", command, r)
 		}
 	}
