@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replication"
@@ -57,8 +58,12 @@ func withHTTPClient(next http.Handler) http.Handler {
 // stormAlarms returns the alarm about a client whose writes keep being delayed.
 func (n *Node) stormAlarms() (out alarm.Findings) {
 	if write, ok := n.db.Storm(throttle.StormAfter - n.cfg.AlarmsEarlier); ok {
+		key := "(hidden)" // edges and local users read alarms, but not users' tables
+		if strings.HasPrefix(write.Table, "fleet_") {
+			key = fmt.Sprintf("%.120s", fmt.Sprint(write.Key))
+		}
 		out.Raise(alarm.WritesDelayed, alarm.Args{
-			"table": write.Table, "key": fmt.Sprintf("%.120s", fmt.Sprint(write.Key)), "client": write.Client,
+			"table": write.Table, "key": key, "client": write.Client,
 			"mbit": strconv.Itoa(n.cfg.RewriteMbit), "rows": strconv.Itoa(writerRate),
 		})
 	}

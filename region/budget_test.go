@@ -64,14 +64,14 @@ func TestTheAlarmNamesALoopWhileMachinesStillFailAndEnd(t *testing.T) {
 		"socket": {`fleet_machines, such as the row ["w2" "m0"]`, fmt.Sprint("process ", os.Getpid()), func(ctx context.Context, n *node) {
 			_, _ = n.daemon.Publish(ctx, retryOf())
 		}},
-		"HTTP": {`jobs, such as the row ["j1"]`, `HTTP client "billing/2"`, func(ctx context.Context, n *node) {
+		"HTTP": {`jobs, such as the row (hidden)`, `HTTP client "billing/2"`, func(ctx context.Context, n *node) {
 			req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.addr.HTTP+"/v1/transactions", strings.NewReader(`["`+retrySQL+`"]`))
 			req.Header = http.Header{"User-Agent": {"billing/2"}, "Content-Type": {"application/json"}}
 			if resp, err := http.DefaultClient.Do(req); err == nil {
 				resp.Body.Close()
 			}
 		}},
-		"PostgreSQL": {`jobs, such as the row ["j1"]`, `application "billing"`, func(ctx context.Context, n *node) {
+		"PostgreSQL": {`jobs, such as the row (hidden)`, `application "billing"`, func(ctx context.Context, n *node) {
 			if conn, err := pgx.Connect(ctx, "postgres://ann@"+n.addr.Postgres+"/firebreak?sslmode=disable&application_name=billing"); err == nil {
 				_, _ = conn.Exec(ctx, retrySQL)
 				conn.Close(ctx)

@@ -110,13 +110,12 @@ func (i *Issuer) Certificate() *x509.Certificate { return i.signer.cert }
 
 // Order describes a certificate that an Issuer makes.
 type Order struct {
-	ID    ID
-	Host  string // fingerprint of the host key
-	Key   *ecdsa.PublicKey
-	Hosts []string // DNS names or IP addresses at which ordinary TLS clients connect
-	Home  Home     // of an edge
-	TTL   time.Duration
-
+	ID          ID
+	Host        string // fingerprint of the host key
+	Key         *ecdsa.PublicKey
+	Hosts       []string // DNS names or IP addresses at which ordinary TLS clients connect
+	Home        Home     // of an edge
+	TTL         time.Duration
 	ReadsTables bool // the edge may read users' tables
 }
 

@@ -84,15 +84,12 @@ func (g *gate) caller(ctx context.Context) (caller, error) {
 	if g.local {
 		return caller{id: identity.ID{Fleet: g.fleet, Role: identity.Client, Name: LocalName}, local: true}, nil
 	}
-	p, ok := peer.FromContext(ctx)
-	if !ok {
-		return caller{}, errors.New("cannot identify the caller: the gRPC call has no connection information")
+	if p, ok := peer.FromContext(ctx); ok {
+		if info, ok := p.AuthInfo.(identityInfo); ok {
+			return caller{id: info.id, cert: info.State.PeerCertificates[0]}, nil
+		}
 	}
-	info, ok := p.AuthInfo.(identityInfo)
-	if !ok {
-		return caller{}, errors.New("the peer has no certificate")
-	}
-	return caller{id: info.id, cert: info.State.PeerCertificates[0]}, nil
+	return caller{}, errors.New("the peer has no certificate")
 }
 
 func (g *gate) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (resp any, err error) {

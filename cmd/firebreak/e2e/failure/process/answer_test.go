@@ -54,9 +54,9 @@ func (f *fleet) regions(app string) []string {
 	return slices.Compact(out)
 }
 
-// ask asks one router as the edge.
+// ask asks one router as a reader.
 func (f *fleet) ask(router string, args ...string) exectest.Result {
-	return f.run(append(append(args, "-o", "json", "--router", router), f.as("edge")...)...)
+	return f.run(append(append(args, "-o", "json", "--router", router), f.as("tool--reader")...)...)
 }
 
 // where checks one router's lookup: the regions are those of the truth, the

@@ -67,6 +67,7 @@ func newFleet(t *testing.T) *fleet {
 	f.must("tls", "init", "--fleet", "acme", "--dir", f.path("ca"))
 	f.issue("operator", "", "ops")
 	f.issue("client", "", "edge")
+	f.issue("client", "", "tool--reader")
 	return f
 }
 
@@ -109,7 +110,7 @@ func (f *fleet) issue(role, region, name string) {
 
 func (f *fleet) tlsDir(region, name string) string { return f.path("tls", region+"-"+name) }
 
-// as gives the flags that call as the operator or the edge.
+// as gives the flags that call as the operator, the reader or the edge.
 func (f *fleet) as(name string) []string {
 	dir := f.tlsDir("", name)
 	return []string{"--cert", filepath.Join(dir, name+".pem"), "--key", filepath.Join(dir, name+".key"), "--ca", filepath.Join(dir, "ca.pem")}
