@@ -18,9 +18,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
-// poolerConfig makes all clients share one connection to the router.
+// poolerConfig makes all clients share one connection to the router. PgBouncer runs as another user,
+// so it needs the token.
 const poolerConfig = `[databases]
-merged = host=%s port=%s user=pool connect_query='SET statement_timeout = 60000'
+merged = host=%s port=%s user=pool password=%s connect_query='SET statement_timeout = 60000'
 [pgbouncer]
 listen_addr = %s
 listen_port = %s
@@ -29,6 +30,7 @@ auth_type = any
 pool_mode = transaction
 default_pool_size = 1
 user = nobody
+server_tls_sslmode = require
 ignore_startup_parameters = options
 `
 
@@ -38,9 +40,9 @@ func (w *world) startPooler(t *testing.T) string {
 	address, err := loopback.Free()
 	harness.Check(t, err)
 	host, number, _ := net.SplitHostPort(address)
-	routerHost, _, _ := net.SplitHostPort(w.router.Postgres)
+	routerHost, _, _ := net.SplitHostPort(w.tlsRouter.Postgres)
 	path := filepath.Join(t.TempDir(), "pgbouncer.ini")
-	harness.Check(t, os.WriteFile(path, fmt.Appendf(nil, poolerConfig, routerHost, port(w.router), host, number), 0o600))
+	harness.Check(t, os.WriteFile(path, fmt.Appendf(nil, poolerConfig, routerHost, port(w.tlsRouter), token, host, number), 0o600))
 	cmd := exec.CommandContext(t.Context(), need.Program(t, "pgbouncer"), path)
 	harness.Check(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context has killed it
