@@ -35,7 +35,7 @@ that does it. Deleted rows return, and changed rows get their earlier values,
 even if the change was a good one. Newer rows stay, unless you add
 --delete-newer. A restore first waits for a new checkpoint, and prints the
 command that returns to it. A node that was behind at --at refuses, and names
-another node.
+another node, unless you add --allow-missed.
 
 The restore is not atomic. If it is interrupted, run it again. The node needs
 free disk space for one more copy of its database. To find the moment, see
@@ -58,6 +58,9 @@ left out: the table refuses them, or only another worker may write them.`,
 				return err
 			}
 			again := slices.Concat([]string{"restore"}, args, restoreTarget(c.Flags()))
+			if cfg.AllowMissed {
+				again = append(again, "--allow-missed")
+			}
 			return cmp.Or(e.print(result, func() error { return printRepair(&e.printer, result, again, cfg.From) }), result.Err())
 		},
 	})
@@ -65,6 +68,7 @@ left out: the table refuses them, or only another worker may write them.`,
 	f.StringVar(&at, "at", "", "the moment: a time such as 2026-11-25T13:00:00Z, or how long ago, such as 10m")
 	f.BoolVar(&cfg.Write, "yes", false, "write the rows; without it, nothing changes")
 	f.BoolVar(&cfg.DeleteNewer, "delete-newer", false, "also delete the rows that were added after the checkpoint")
+	f.BoolVar(&cfg.AllowMissed, "allow-missed", false, "use the checkpoint even if it lacks writes from before --at")
 	f.StringVar(&cfg.From, "from", "",
 		"location of the checkpoints, as the node reaches it: a directory, or s3://BUCKET/PREFIX (default: its checkpoint.dir)")
 	cmdflag.Require(c, "at")

@@ -24,6 +24,7 @@ type Config struct {
 	From        string    // address of the checkpoints, as the node reaches it; empty means its own
 	Write       bool      // otherwise nothing changes
 	DeleteNewer bool      // delete the rows that the checkpoint lacks
+	AllowMissed bool      // use a checkpoint that lacks writes from before At
 }
 
 // Result says how the tables differed from the checkpoint. Scripts rely on its keys.
@@ -64,7 +65,8 @@ type Rows struct {
 func Run(ctx context.Context, c *client.Client, cfg Config) (result Result, err error) {
 	err = c.Session(ctx, func(ctx context.Context, conn *client.Conn) error {
 		answer, err := conn.Region().RestoreTables(ctx, &regionpb.RestoreTablesRequest{
-			Tables: cfg.Tables, AtUnixMs: cfg.At.UnixMilli(), From: cfg.From, Write: cfg.Write, DeleteNewer: cfg.DeleteNewer,
+			Tables: cfg.Tables, AtUnixMs: cfg.At.UnixMilli(), From: cfg.From,
+			Write: cfg.Write, DeleteNewer: cfg.DeleteNewer, AllowMissed: cfg.AllowMissed,
 		})
 		result = resultOf(cfg, answer)
 		return explain(cfg, err)

@@ -7264,6 +7264,7 @@ type RestoreTablesRequest struct {
 	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`                                   // address of the storage, for operators only; empty means the node's own
 	Write         bool                   `protobuf:"varint,4,opt,name=write,proto3" json:"write,omitempty"`                                // otherwise nothing changes
 	DeleteNewer   bool                   `protobuf:"varint,5,opt,name=delete_newer,json=deleteNewer,proto3" json:"delete_newer,omitempty"` // with write: delete the rows that the checkpoint lacks
+	AllowMissed   bool                   `protobuf:"varint,6,opt,name=allow_missed,json=allowMissed,proto3" json:"allow_missed,omitempty"` // use the checkpoint even if it lacks writes from before that time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7329,6 +7330,13 @@ func (x *RestoreTablesRequest) GetWrite() bool {
 func (x *RestoreTablesRequest) GetDeleteNewer() bool {
 	if x != nil {
 		return x.DeleteNewer
+	}
+	return false
+}
+
+func (x *RestoreTablesRequest) GetAllowMissed() bool {
+	if x != nil {
+		return x.AllowMissed
 	}
 	return false
 }
@@ -9517,14 +9525,15 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12$\n" +
 	"\x0emoment_unix_ms\x18\x02 \x01(\x03R\fmomentUnixMs\x12\x14\n" +
 	"\x05added\x18\x03 \x01(\bR\x05added\x12\x16\n" +
-	"\x06damage\x18\x04 \x01(\tR\x06damage\"\x99\x01\n" +
+	"\x06damage\x18\x04 \x01(\tR\x06damage\"\xbc\x01\n" +
 	"\x14RestoreTablesRequest\x12\x16\n" +
 	"\x06tables\x18\x01 \x03(\tR\x06tables\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x02 \x01(\x03R\batUnixMs\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x14\n" +
 	"\x05write\x18\x04 \x01(\bR\x05write\x12!\n" +
-	"\fdelete_newer\x18\x05 \x01(\bR\vdeleteNewer\"\xd4\x01\n" +
+	"\fdelete_newer\x18\x05 \x01(\bR\vdeleteNewer\x12!\n" +
+	"\fallow_missed\x18\x06 \x01(\bR\vallowMissed\"\xd4\x01\n" +
 	"\x15RestoreTablesResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12#\n" +
 	"\rcheckpoint_of\x18\x02 \x01(\tR\fcheckpointOf\x12$\n" +

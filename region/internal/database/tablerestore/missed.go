@@ -27,7 +27,7 @@ func (r *Restorer) checkMissed(ctx context.Context, c *sqlite.Comparison, repair
 			return err
 		case missed.Count == 0:
 			continue
-		case missed.First.Before(due):
+		case missed.First.Before(due) && !p.request.GetAllowMissed():
 			return r.behindError(from, p.Table, missed)
 		}
 		p.result.Missed = missed.Count
@@ -42,11 +42,8 @@ func (r *Restorer) behindError(from downloaded, table string, missed sqlite.Miss
 	if missed.Writer != from.node {
 		other = fmt.Sprintf("with --node %s/%s", r.region(), missed.Writer)
 	}
-	complete := from.moment
-	if missed.First.Before(complete) {
-		complete = missed.First
-	}
 	return fmt.Errorf("nothing was written, because node %s was behind at that time: its checkpoint from %s lacks writes to table %s "+
-		"that were made from %s on. Run the command %s. If no node has a better checkpoint, give up those writes with --at %s",
-		from.node, chain.FormatTime(from.moment), table, chain.FormatTime(missed.First), other, chain.FormatTime(complete))
+		"that were made from %s on. Run the command %s. "+
+		"If no node has a better checkpoint, or the clock of %s was slow, add --allow-missed to restore without those writes",
+		from.node, chain.FormatTime(from.moment), table, chain.FormatTime(missed.First), other, missed.Writer)
 }

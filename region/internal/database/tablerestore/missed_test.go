@@ -41,7 +41,7 @@ func lagging(t *testing.T, before time.Duration, write string, later ...string) 
 func TestANodeThatWasBehindRefusesAndNamesTheWriter(t *testing.T) {
 	n := lagging(t, 12*time.Second, "UPDATE flags SET value = 'v2'", "DELETE FROM flags")
 	const says = "from 2026-11-25T12:00:48.000Z on. Run the command with --node iad/w1. " +
-		"If no node has a better checkpoint, give up those writes with --at 2026-11-25T12:00:00.000Z"
+		"If no node has a better checkpoint, or the clock of w1 was slow, add --allow-missed"
 	for _, write := range []bool{false, true} {
 		if _, err := n.try(request(write, false, "flags")); err == nil || !strings.Contains(err.Error(), says) || n.written > 0 {
 			t.Errorf("%d statements were written: %v", n.written, err)
@@ -49,6 +49,19 @@ func TestANodeThatWasBehindRefusesAndNamesTheWriter(t *testing.T) {
 	}
 	n.restore(request(true, false, "other"))
 	n.restore(&regionv1.RestoreTablesRequest{Tables: []string{"flags"}, AtUnixMs: noon.UnixMilli(), Write: true})
+	n.want("SELECT * FROM flags", "'a','v1' 'gone','v1'")
+}
+
+func TestAWriteByASlowClockCanBeUndone(t *testing.T) {
+	n := lagging(t, time.Hour, "UPDATE flags SET value = 'bad'")
+	req := request(true, false, "flags")
+	if _, err := n.try(req); err == nil || !strings.Contains(err.Error(), "--allow-missed") {
+		t.Error(err)
+	}
+	req.AllowMissed = true
+	if got := n.restore(req); got.GetMissed() != 2 {
+		t.Error(got)
+	}
 	n.want("SELECT * FROM flags", "'a','v1' 'gone','v1'")
 }
 

@@ -149,6 +149,10 @@ func TestANodeThatHungSendsTheRestoreToAnotherAndTheUndoKeepsTheLastWrite(t *tes
 	if r := f.Operator.Try(t, append(restore, "iad/iad-2")...); r.Code != exit.Failed || !strings.Contains(r.Err, "with --node iad/iad-1.") {
 		t.Fatalf("the node that hung: %v", r)
 	}
+	preview := f.Operator.Run(t, "restore", "notes", "--at", moment, "--node", "iad/iad-2", "--delete-newer", "--allow-missed").Out
+	if !strings.Contains(preview, "The checkpoint lacks them") || !slices.Contains(f.printed(preview, "restore"), "--allow-missed") {
+		t.Errorf("the preview with the flag that the refusal names:\n%s", preview)
+	}
 	h.paste(`firebreak exec "INSERT INTO notes VALUES ('last')"`)
 	done := f.Operator.Run(t, append(restore, "iad/iad-1")...).Out
 	const all = `firebreak query "SELECT '<' || group_concat(id) || '>' FROM notes"`
