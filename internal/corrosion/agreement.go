@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -160,4 +161,64 @@ func (h hasher) digest(row []record.Value) digest {
 	}
 	sum := sha256.Sum256(b)
 	return digest(binary.BigEndian.Uint64(sum[:]) | 1)
+}
+
+// Without agreements, a row that one side has deleted looks like one that the other has inserted. So before the
+// first write through a filter, a follower checks whether agreements were lost. A mark among them says that it has.
+
+// inDoubt is the agreed digest of a row that only one side had when the agreements were lost. No row has this
+// digest, so no follower copies the row or its absence.
+const inDoubt digest = 2
+
+// checkRecord marks the rows that are in doubt, unless that was done for this filter.
+func (s *sender) checkRecord(ctx context.Context) error {
+	mark := key("\xff" + s.from.filter) // no row has such a key
+	marked, err := s.agreed.some(ctx, []key{mark})
+	if err != nil || len(marked) > 0 {
+		return err
+	}
+	doubtful, err := s.doubtfulRows(ctx)
+	if err != nil {
+		return err
+	}
+	var writes []write
+	for _, k := range doubtful {
+		writes = append(writes, write{k, []statement{s.agreed.replace(k, agreement{}, agreement{}.next(inDoubt))}})
+	}
+	writes = append(writes, write{mark, []statement{s.agreed.replace(mark, agreement{}, agreement{timestamp: math.MaxInt64})}}) // it never expires
+	_, err = s.send(ctx, &s.agreed.table, writes)
+	return err
+}
+
+// doubtfulRows returns the rows that only one side has, if agreements were lost: both sides have rows, and
+// there is no agreement at all, or none for a row that both have.
+func (p pair) doubtfulRows(ctx context.Context) (doubtful []key, err error) {
+	d, err := p.diff(ctx, func() error { return nil })
+	if err != nil || d.sourceRows == 0 || d.targetRows == 0 {
+		return nil, err
+	}
+	agreed, err := p.agreed.db.query(ctx, sqlOf("SELECT 1 FROM "+p.agreed.name()+" WHERE row & 1 OR sent NOT NULL LIMIT 1"))
+	if err != nil {
+		return nil, err
+	}
+	lost := len(agreed) == 0
+	for batch := range keyBatches(slices.Concat(d.extra, d.stale, d.unrecorded)) {
+		rows, err := p.read(ctx, batch, nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			switch {
+			case row.agreed != agreement{}:
+			case row.source.cells != nil && row.target.cells != nil:
+				lost = true
+			default:
+				doubtful = append(doubtful, row.key)
+			}
+		}
+	}
+	if !lost {
+		return nil, nil
+	}
+	return doubtful, nil
 }

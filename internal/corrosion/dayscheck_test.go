@@ -13,7 +13,7 @@ func (w *world) checkOrder() {
 	for side, rows := range w.sides() {
 		for id, h := range rows {
 			before, known := w.seen[[2]string{side, id}]
-			if known && w.precedes(h.write, before) && (w.writes[before].region != "" || w.remembered(id)) {
+			if known && w.precedes(h.write, before) {
 				w.t.Errorf("row %s in %s goes back from write %d to write %d", id, side, before, h.write)
 			}
 			w.seen[[2]string{side, id}] = h.write
@@ -62,7 +62,7 @@ func (w *world) finish() {
 		switch {
 		case x.region != "" && !slices.ContainsFunc(slices.Collect(maps.Values(sides)), func(rows map[string]host) bool { return rows[x.id] == want }):
 			w.t.Errorf("write %d of row %s is lost", n, x.id)
-		case x.region == "" && alone && back && w.remembered(x.id):
+		case x.region == "" && alone && back:
 			w.t.Errorf("delete %d of row %s is undone", n, x.id)
 		case sides["corrosion"][x.id] == want && (x.region == "" || sides[x.region][x.id] == want):
 			arrived++

@@ -106,8 +106,8 @@ func TestAFollowerGoesOnAfterAReseedHasEmptiedTheLocalTables(t *testing.T) {
 	f := m.follow(tables("hosts"), where("hosts: region = 'iad'"), often).says("wrote 2")
 	m.node.Exec(`DELETE FROM _agreed_hosts; DELETE FROM _followed; DELETE FROM _followed_versions;
 		DELETE FROM hosts WHERE id = 'h1'; UPDATE hosts SET seen = 'old'`)
-	f.says("keeps the row id=h2")
-	m.nodeHas(hostList, "h1:iad h2:iad")
+	f.says("keeps the row id=h1", "keeps the row id=h2")
+	m.nodeHas(hostList, "h2:iad")
 	m.nodeHas("SELECT count(*) FROM _followed", "1")
 	m.once(back, tables("hosts")).ends(2, "the node has only the rows that match a filter")
 }

@@ -33,9 +33,6 @@ func (f *follower) begin(ctx context.Context, lasting bool) (layout, error) {
 	if err == nil && f.cfg.Back {
 		err = checkFiltersBack(ctx, f.cfg.Node, l.pairs)
 	}
-	for i := 0; err == nil && i < len(l.pairs); i++ {
-		err = l.pairs[i].takeOver(ctx)
-	}
 	if err == nil && lasting {
 		err = recordFilters(ctx, f.cfg.Node, l.pairs, "REPLACE")
 	}
@@ -52,7 +49,7 @@ func (f *follower) createTables(ctx context.Context, pairs []pair) error {
 			continue
 		}
 		pairs[i].agreed = newAgreements(f.cfg.Node, p.name.Node)
-		statements := []statement{sqlOf(createFollowed), sqlOf(markInherited), sqlOf(createVersions), pairs[i].agreed.create()}
+		statements := []statement{sqlOf(createFollowed), sqlOf(createVersions), pairs[i].agreed.create()}
 		if _, err := f.cfg.Node.transact(ctx, statements, true); err != nil {
 			return nodeError(err)
 		}

@@ -68,6 +68,9 @@ func (r *repairer) repairOnce(ctx context.Context, keys []key, o occasion) (miss
 	if err != nil || len(agreed)+len(copied) == 0 {
 		return nil, err
 	}
+	if err := r.checkRecord(ctx); err != nil { // the writes below fail for the rows that it marks
+		return nil, err
+	}
 	now, err := r.agentVersions(ctx, known)
 	if err == nil && o.kept != nil {
 		err = r.save(ctx, r.undo, copied)

@@ -87,7 +87,7 @@ func TestOnlyOldTombstonesAreForgotten(t *testing.T) {
 		if _, err := m.sweep(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := target.Rows("SELECT count(*) FROM _agreed_services")[0][0].Int; got != want {
+		if got := target.Rows("SELECT count(*) FROM _agreed_services WHERE key < x'ff'")[0][0].Int; got != want {
 			t.Errorf("%d tombstones, want %d", got, want)
 		}
 		target.Exec("UPDATE _agreed_services SET stamp = 1 WHERE key = (SELECT min(key) FROM _agreed_services)")

@@ -76,6 +76,9 @@ func (p pair) whyKept(r rowPair) string {
 	switch {
 	case p.back && r.foreign():
 		return fmt.Sprintf("it does not match --where there, so it belongs to another writer. Delete it in %v, or have that writer change it to match --where", source)
+	case r.agreed.row == inDoubt:
+		return fmt.Sprintf("only one side had it when the node had no record of which rows were equal, so the other may have deleted it. "+
+			"Delete it, or let %v win with --once --overwrite%s", source, onlyThisRow)
 	case r.source.digest == r.agreed.row && !r.agreed.sending:
 		return fmt.Sprintf("it was %s there. Run with %s to copy that change to %v, or with --once --overwrite to undo it%s", what, opposite, source, onlyThisRow)
 	}

@@ -135,7 +135,7 @@ func TestWithoutAgreementsAFollowerReplacesNothing(t *testing.T) {
 	m.once().ends(0)
 	m.node.Exec("DROP TABLE _agreed_hosts")
 	m.agent.Exec("UPDATE hosts SET id = iif(id = 'h1', 'h4', id), region = 'ams' WHERE id < 'h3'")
-	m.once().ends(1, "keeps the row id=h1", "keeps the row id=h2", "wrote 1 and deleted 0")
+	m.once().ends(1, "keeps the row id=h1", "keeps the row id=h2", "keeps the row id=h4", "wrote 0 and deleted 0")
 	m.agent.Exec("UPDATE hosts SET region = 'fra' WHERE id = 'h3'") // it was equal, so it is agreed
 	m.once().ends(1, "wrote 1 and deleted 0")
 	m.once(overwrite).ends(0)
