@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path/filepath"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
@@ -244,11 +243,7 @@ func (n *Node) assembleLedger() (*ledger.Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	remover, err := ledger.NewRemover(rows, filepath.Join(cfg.Data, "destroyed.json"))
-	if err != nil {
-		return nil, err
-	}
-	n.sweeper = ledger.NewSweeper(remover, n.log, cfg.Registry)
+	n.sweeper = ledger.NewSweeper(ledger.NewRemover(rows), n.log, cfg.Registry)
 	n.workerRow = &workerRow{
 		locality: cfg.Locality, gateway: n.gatewayAddress, standby: n.isStandby(),
 		ledger: rows, failed: n.db.Failed, seed: uint64(n.jitterSeed()), log: n.log,
@@ -304,6 +299,6 @@ func (n *Node) newEvictor(clocks *clock.Peers) *evict.Evictor {
 			expect := identity.Named(string(node), identity.SameCluster(cfg.Fleet, cfg.cluster()))
 			return rpc.Answers(ctx, cfg.Network, address, cfg.Identity, expect)
 		},
-		Logger: n.log,
+		InheritDestroys: n.ledger.InheritDestroys, Logger: n.log,
 	}
 }

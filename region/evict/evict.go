@@ -40,7 +40,9 @@ type Evictor struct {
 	Responds func(context.Context, record.Node) bool
 	// RespondsAt reports whether a node answers at a gRPC address.
 	RespondsAt func(ctx context.Context, node record.Node, address string) bool
-	Logger     *slog.Logger
+	// InheritDestroys copies a worker's destroys to this node's rows, so that they outlast its eviction.
+	InheritDestroys func(context.Context, fleet.Worker) error
+	Logger          *slog.Logger
 }
 
 // A node that was killed is taken for alive until membership notices its silence, which
@@ -75,6 +77,12 @@ func (e *Evictor) Evict(
 	if machines > 0 && !allowShrink {
 		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would stop getting traffic; "+
 			"if its host is gone too, pass --allow-shrink", worker, adminport.ErrInUse, machines)
+	}
+	if err := e.Store.Reach(ctx, record.Received{Nodes: map[record.Node]record.Position{name: at}}); err != nil {
+		return 0, 0, fmt.Errorf("this node still lacks the last writes of worker %q, which its peers have; try again: %w", worker, err)
+	}
+	if err := e.InheritDestroys(ctx, fleet.Worker(worker)); err != nil {
+		return 0, 0, fmt.Errorf("keep the destroys of worker %q: %w", worker, err)
 	}
 	boot = max(boot, at.Incarnation.Boot)
 	at, err = e.Store.Evict(ctx, name, record.Position{Incarnation: record.Incarnation{Node: name, Boot: boot}})

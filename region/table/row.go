@@ -39,6 +39,8 @@ type Machine struct {
 	Metadata  string // JSON object or empty
 	Epoch     uint64
 	MovedTo   string // region/worker; empty unless the machine is to move to another region
+
+	DestroyedAt int64 // Unix milliseconds, in the column grant; zero if that is unknown or the machine was not destroyed
 }
 
 // Claim returns the fields that package claim uses.
@@ -56,7 +58,7 @@ func (m Machine) Row() store.Row {
 		record.Of(string(m.App)), record.Of(m.State.String()), record.Of(m.Why.String()),
 		encodeList(m.Services), encodeList(m.Addresses),
 		record.Of(m.Image), encodeObject(m.Resources), encodeObject(m.Metadata),
-		encodeUint(m.Epoch), record.Of(0), record.Of(m.MovedTo),
+		encodeUint(m.Epoch), record.Of(m.DestroyedAt), record.Of(m.MovedTo),
 	}
 }
 
@@ -88,7 +90,7 @@ func ReuseMachine(spare *Machine, r store.Row) (Machine, error) {
 	}
 	m := Machine{
 		Worker: c.Location.Worker, ID: c.ID, App: c.App, State: c.State, Why: c.EndReason,
-		Image: r[7].Data, Resources: decodeObject(r[8]), Metadata: MetadataOf(r), Epoch: c.Epoch, MovedTo: c.MovedTo,
+		Image: r[7].Data, Resources: decodeObject(r[8]), Metadata: MetadataOf(r), Epoch: c.Epoch, MovedTo: c.MovedTo, DestroyedAt: r[11].Int,
 	}
 	m.Services, _ = decodeList(spare.Services, r[5].Data, cutService)
 	var ok bool

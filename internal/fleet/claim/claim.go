@@ -39,6 +39,7 @@
 //  3. A restarted node takes over, moves and stops nothing until its daemon has listed what
 //     runs. So a database or host that comes back older stops no other copy.
 //  4. A destroy stops every copy. The id is free after 24 hours, if no worker claims it then.
+//     The node that evicts a worker first copies that worker's destroys.
 //
 // Between regions, the old worker names the new one before step 1. If it cannot, an operator's
 // take-over asks any node of the old region for a forward. If none answers, both copies are
@@ -57,9 +58,8 @@
 //   - An eviction forgets epochs, so take over a dead worker's machines before evicting it.
 //   - An older copy can win if two take-overs crossed, a live worker was evicted, or a node
 //     lost its disk and no peer had its row.
-//   - A destroy is lost if its writer is evicted, or loses its disk and no peer returns the
-//     row within 2 seconds.
-//   - A forward is lost in the same ways, or if its writer publishes the machine itself.
+//   - A destroy is lost if its writer loses its disk, and no peer returns the row in time.
+//   - A forward is lost in the same way, or if its writer is evicted or publishes the machine.
 //   - An evicted host that returns after a day runs its destroyed machines again.
 package claim
 

@@ -295,6 +295,7 @@ var histories = []struct {
 	{Name: "take-over, a living worker evicted", model: model{May: budget{Take: 1, Evict: 1}}},
 	{Name: "take-over, withdraw, database restored", model: model{May: budget{Take: 1, Withdraw: 1, Restore: 1}}},
 	{Name: "take-over, a host dies, destroy", model: model{May: budget{Take: 1, Die: 1, Destroy: 1}}},
+	{Name: "destroy, its writer evicted", model: model{May: budget{Destroy: 1, Evict: 1}}},
 	{Name: "take-over, a machine restarts in place", model: model{May: budget{Take: 1, Reboot: 1}}},
 	{Name: "take-over, database restored, nobody answers", model: model{May: budget{Take: 1, Restore: 1, Alone: 1}}},
 	{Name: "take-over, host put back, nobody answers", model: model{May: budget{Take: 1, Host: 1, Alone: 1}}},
@@ -315,6 +316,7 @@ var histories = []struct {
 	{Name: "take-over, withdraw, database restored, nobody answers", model: model{May: budget{Take: 1, Withdraw: 1, Restore: 1, Alone: 1}}, Long: true},
 	{Name: "take-over, destroy, database restored, nobody answers", model: model{May: budget{Take: 1, Destroy: 1, Restore: 1, Alone: 1}}, Known: "E", Long: true},
 	{Name: "take-over, destroy, host put back, nobody answers", model: model{May: budget{Take: 1, Destroy: 1, Host: 1, Alone: 1}}, Known: "EY", Long: true},
+	{Name: "take-over, destroy, its writer evicted", model: model{May: budget{Take: 1, Destroy: 1, Evict: 1}}, Long: true},
 	{Name: "2 take-overs, failed start, repeat", model: model{May: budget{Take: 2, Fail: 1, Beat: 1}}, Long: true},
 	{Name: "2 take-overs, database restored", model: model{May: budget{Take: 2, Restore: 1}}, Long: true},
 	{Name: "2 take-overs, destroy", model: model{May: budget{Take: 2, Destroy: 1}}, Long: true},
@@ -376,6 +378,8 @@ func TestEachClauseIsNeeded(t *testing.T) {
 		"DestroyStays": {May: budget{Take: 1, Fail: 1, Destroy: 1}},
 		// A take-over on the worker that wrote the destroy overwrites it.
 		"DestroyIsLast": {May: budget{Take: 1, Fail: 1, Destroy: 1}},
+		// w2 destroys and is evicted before w1 has seen it, and w1 runs on.
+		"Inherits": {May: budget{Destroy: 1, Evict: 1}},
 		// Two regions chose one id, and a take-over in one hides the other's machine.
 		"OnlyNamed": {May: budget{New: 1, Take: 2}, Region: one},
 	} {

@@ -110,6 +110,7 @@ type clauses struct {
 	DestroyUnasked  bool // 5: a destroy counts even if its writer does not answer
 	DestroyStays    bool // 5: its row stays
 	DestroyIsLast   bool // 5: nothing overwrites it
+	Inherits        bool // 5: it passes to the node that evicts its writer
 	OnlyNamed       bool // 6: a row of another region hides only rows that name it
 	MovedTo         bool // 6: and it does hide those
 }
@@ -382,6 +383,13 @@ func (s *state) evict(m *model, w int) {
 	if s.Versions[w] == maxVersions {
 		s.Over = true
 		return
+	}
+	for n := range workers { // the node that evicts w copies its destroy
+		inherits := n != w && s.alive(n) && s.row(n, w).destroyed() && !s.row(n, n).destroyed()
+		if inherits && !m.Without.Inherits {
+			s.destroy(m, n)
+			break
+		}
 	}
 	s.History[w][s.Versions[w]] = row{}
 	s.Versions[w]++

@@ -107,10 +107,7 @@ func TestEndOfAMachineOfAnEarlierBootIsDeletedOnlyByAReadyNode(t *testing.T) {
 		c.Ready = func() bool { return ready }
 		c.Now = func() time.Time { return w.now }
 	})
-	remover, err := ledger.NewRemover(w.Ledger, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	remover := ledger.NewRemover(w.Ledger)
 	sweep := func() {
 		for range 2 {
 			w.now = w.now.Add(time.Hour)

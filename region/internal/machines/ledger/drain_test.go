@@ -32,9 +32,7 @@ func (w *world) restart(change func(*ledger.Config)) {
 	if w.Ledger, err = ledger.New(cfg); err != nil {
 		w.t.Fatal(err)
 	}
-	if w.Remover, err = ledger.NewRemover(w.Ledger, ""); err != nil {
-		w.t.Fatal(err)
-	}
+	w.Remover = ledger.NewRemover(w.Ledger)
 }
 
 func (w *world) setDrained(drained bool, names ...fleet.MachineID) (ledger.Written, []fleet.MachineID) {

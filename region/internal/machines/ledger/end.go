@@ -129,6 +129,9 @@ func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason
 		f.own.MovedTo = "" // otherwise the row would be a forward
 	}
 	f.own.State, f.own.Why = claim.Ended, why
+	if why == claim.Destroyed {
+		f.own.DestroyedAt = l.cfg.Now().UnixMilli()
+	}
 	if err := tx.Put(table.Machines, f.own.Row()); err != nil {
 		return true, err
 	}

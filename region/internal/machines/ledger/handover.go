@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -181,12 +182,8 @@ func (l *Ledger) Destroy(ctx context.Context, id fleet.MachineID, all bool) (out
 		if ran = f.claimed(); !f.ownExists {
 			m = table.Machine{Worker: l.cfg.Worker, ID: id, App: f.rows[0].App}
 		}
-		m.State, m.Why, m.Epoch, m.MovedTo = claim.Ended, claim.Destroyed, claim.DestroyEpoch, ""
 		rows = 1
-		if err := tx.Put(table.Machines, m.Row()); err != nil {
-			return err
-		}
-		return tx.Delete(table.Health, record.Of(string(l.cfg.Worker)), record.Of(string(id)))
+		return l.putDestroy(tx, m, 0)
 	}, func() {
 		if rows > 0 {
 			l.overtake(c, id, machineRow|healthRow)
@@ -197,12 +194,80 @@ func (l *Ledger) Destroy(ctx context.Context, id fleet.MachineID, all bool) (out
 	}
 	out.add(commit, rows)
 	if ran {
-		l.mu.Lock()
-		l.stopRequired = append(l.stopRequired, id)
-		l.mu.Unlock()
-		l.cfg.OnStopRequired()
+		l.requireStop(id)
 	}
 	return out, stops, nil
+}
+
+// putDestroy writes m as this worker's destroy of the machine. At is its time; zero means now.
+func (l *Ledger) putDestroy(tx store.Tx, m table.Machine, at int64) error {
+	m.State, m.Why, m.Epoch, m.MovedTo = claim.Ended, claim.Destroyed, claim.DestroyEpoch, ""
+	m.DestroyedAt = cmp.Or(at, l.cfg.Now().UnixMilli())
+	if err := tx.Put(table.Machines, m.Row()); err != nil {
+		return err
+	}
+	return tx.Delete(table.Health, record.Of(string(m.Worker)), record.Of(string(m.ID)))
+}
+
+// requireStop has the daemon told to stop destroyed machines that run here.
+func (l *Ledger) requireStop(ids ...fleet.MachineID) {
+	l.mu.Lock()
+	l.stopRequired = append(l.stopRequired, ids...)
+	l.mu.Unlock()
+	l.cfg.OnStopRequired()
+}
+
+// InheritDestroys copies the destroys of a worker that is about to be evicted to this worker's rows. They
+// keep their times, so they do not pass from one short-lived host to the next for ever.
+func (l *Ledger) InheritDestroys(ctx context.Context, from fleet.Worker) error {
+	unlock, err := l.lockWritesIndexed(ctx)
+	if err != nil {
+		return err
+	}
+	c, unlock := l.newCall(ctx, unlock)
+	defer unlock()
+	for ids := range slices.Chunk(l.cfg.Index.Ends(from), endsPerPart) {
+		var running []fleet.MachineID // on this worker
+		_, err := l.updateThen(ctx, throttle.Never, func(tx store.Tx) error {
+			running = nil // the store may repeat the transaction
+			for _, id := range ids {
+				ran, err := l.inherit(tx, from, id)
+				if err != nil {
+					return err
+				}
+				if ran {
+					running = append(running, id)
+				}
+			}
+			return nil
+		}, func() {
+			for _, id := range running {
+				l.overtake(c, id, machineRow|healthRow)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		l.requireStop(running...)
+	}
+	return nil
+}
+
+// inherit copies one destroy. It reports whether that ends a claim of this worker.
+func (l *Ledger) inherit(tx store.Tx, from fleet.Worker, id fleet.MachineID) (ran bool, err error) {
+	row, ok, err := tx.Get(table.Machines, record.Of(string(from)), record.Of(string(id)))
+	if err != nil || !ok {
+		return false, err
+	}
+	theirs, err := table.MachineOf(row)
+	if err != nil || theirs.Epoch < claim.DestroyEpoch {
+		return false, err
+	}
+	f, err := l.readMachine(tx, id)
+	if err != nil || f.own.Epoch >= claim.DestroyEpoch {
+		return false, err
+	}
+	return f.claimed(), l.putDestroy(tx, table.Machine{Worker: l.cfg.Worker, ID: id, App: theirs.App}, theirs.DestroyedAt)
 }
 
 // WithOwnRow calls fn with this worker's row of a machine, holding the write lock. It

@@ -2,7 +2,6 @@ package ledger_test
 
 import (
 	"errors"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +15,7 @@ import (
 
 // restarted replaces the ledger of w with a new one on the same rows; copyOf returns
 // the state of copies.
-func (w *world) restarted(file string, copyOf func(fleet.MachineID) claim.LocalCopy) {
+func (w *world) restarted(copyOf func(fleet.MachineID) claim.LocalCopy) {
 	w.t.Helper()
 	var err error
 	w.Ledger, err = ledger.New(ledger.Config{
@@ -25,9 +24,7 @@ func (w *world) restarted(file string, copyOf func(fleet.MachineID) claim.LocalC
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if w.Remover, err = ledger.NewRemover(w.Ledger, file); err != nil {
-		w.t.Fatal(err)
-	}
+	w.Remover = ledger.NewRemover(w.Ledger)
 }
 
 func (w *world) take(in machine.Input, above uint64) ledger.TakenOver {
@@ -106,7 +103,7 @@ func TestHandOversAreRefusedWithWhatToDo(t *testing.T) {
 			w.other("w2", 1, table.Machine{ID: "gone", App: "web", State: claim.Ended, Why: claim.Destroyed, Epoch: claim.DestroyEpoch})
 			w.other("w2", 2, table.Machine{ID: "twice", App: "web", State: claim.Started, Epoch: 1})
 			if tt.copy != nil {
-				w.restarted("", tt.copy)
+				w.restarted(tt.copy)
 			}
 			if err := tt.do(w); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("%v, want %q", err, tt.want)
@@ -207,8 +204,7 @@ func TestHiddenCopyEndsAsMoved(t *testing.T) {
 // Ids of destroyed machines become free again even if the node restarts every day.
 func TestADayOfADestroyCountsOverRestarts(t *testing.T) {
 	w := newWorld(t)
-	file := filepath.Join(t.TempDir(), "destroyed.json")
-	w.restarted(file, nil)
+	w.restarted(nil)
 	w.publish(in("job", claim.Started))
 	w.withdraw(claim.Destroyed, "job")
 	for range 3 {
@@ -216,10 +212,7 @@ func TestADayOfADestroyCountsOverRestarts(t *testing.T) {
 		if !has(w, "job") {
 			t.Fatal("it was forgotten within a day")
 		}
-		if err := w.SaveDestroyTimes(); err != nil {
-			t.Fatal(err)
-		}
-		w.restarted(file, nil)
+		w.restarted(nil)
 		w.now = w.now.Add(9 * time.Hour)
 	}
 	if w.settle(); has(w, "job") {

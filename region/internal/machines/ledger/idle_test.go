@@ -45,10 +45,7 @@ func TestAnIdleWorkerReadsNoRunningMachines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	remover, err := ledger.NewRemover(l, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	remover := ledger.NewRemover(l)
 	for range 3 {
 		if n, err := l.CountSourced(t.Context()); n != 0 || err != nil {
 			t.Fatalf("%d machines have a source: %v", n, err)

@@ -71,9 +71,7 @@ func newWorld(t *testing.T) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w.Remover, err = ledger.NewRemover(w.Ledger, ""); err != nil {
-		t.Fatal(err)
-	}
+	w.Remover = ledger.NewRemover(w.Ledger)
 	<-w.hub.Ready()
 	return w
 }

@@ -2,16 +2,10 @@ package ledger
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"time"
-
-	"github.com/google/renameio/v2"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
@@ -34,10 +28,6 @@ const keepDrainedFor = 24 * time.Hour
 // that may be deleted. A host that runs jobs has many of them.
 const fullRoundInterval = time.Minute
 
-// The times of destroys are saved once per saveInterval. If the process crashes, the
-// unsaved ones count from the next start.
-const saveInterval = 10 * time.Minute
-
 // A row is deleted after unreachableTimeout even if live nodes have not confirmed that
 // they received the end.
 const unreachableTimeout = 10 * time.Minute
@@ -52,19 +42,14 @@ type Remover struct {
 	// Set by NewRemover, then constant.
 	ledger *Ledger
 	cfg    Config // of the ledger
-	file   string // keeps the times of destroys over restarts; empty for none
 
 	nextFullRound time.Time // before this time only machines from Index.RemovableEnds are checked
 	ends          map[fleet.MachineID]endedRow
-	savedAt       time.Time // when the file was last written
-	unsaved       bool      // the file is out of date
 }
 
-// NewRemover returns a remover for the rows of l. file keeps the times of destroys over
-// restarts; if it is empty, they count from each start.
-func NewRemover(l *Ledger, file string) (*Remover, error) {
-	r := &Remover{ledger: l, cfg: l.cfg, file: file, ends: map[fleet.MachineID]endedRow{}}
-	return r, r.load()
+// NewRemover returns a remover for the rows of l.
+func NewRemover(l *Ledger) *Remover {
+	return &Remover{ledger: l, cfg: l.cfg, ends: map[fleet.MachineID]endedRow{}}
 }
 
 // RemoveEnded deletes the rows of ended machines that every live node has received.
@@ -84,9 +69,6 @@ func (r *Remover) RemoveEnded(ctx context.Context) (removed, waiting int, err er
 	removed, waiting, err = r.removeRound(ctx, nil)
 	if err == nil && waiting == 0 && removed < removalsPerRound {
 		r.nextFullRound = now.Add(timescale.Of(fullRoundInterval))
-	}
-	if now.Sub(r.savedAt) >= timescale.Of(saveInterval) {
-		err = errors.Join(err, r.SaveDestroyTimes())
 	}
 	return removed, waiting, err
 }
@@ -109,7 +91,7 @@ func (r *Remover) removeRound(ctx context.Context, ids []fleet.MachineID) (remov
 }
 
 // endedRow identifies the end of a machine and has the time when this node first saw
-// it.
+// it, or that of the destroy.
 type endedRow struct {
 	why     claim.EndReason
 	epoch   uint64
@@ -152,8 +134,11 @@ func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out
 			return err
 		}
 		if there[m.ID] = true; !r.ends[m.ID].matches(m) {
-			r.ends[m.ID] = endedRow{why: m.Why, epoch: m.Epoch, drained: holdsDrain(m), at: r.cfg.Now()}
-			r.unsaved = r.unsaved || m.Why == claim.Destroyed
+			seen := r.cfg.Now()
+			if m.DestroyedAt > 0 { // from here on the monotonic clock counts
+				seen = seen.Add(min(0, time.UnixMilli(m.DestroyedAt).Sub(seen)))
+			}
+			r.ends[m.ID] = endedRow{why: m.Why, epoch: m.Epoch, drained: holdsDrain(m), at: seen}
 		}
 		if !hidden[m.ID] && len(out) < removalsPerRound && r.oldEnough(m) && !r.ledger.mustStay(m) {
 			out = append(out, m.ID)
@@ -225,54 +210,4 @@ func withheldIDs(snap store.Snapshot) (map[fleet.MachineID]bool, error) {
 		}
 	}
 	return out, nil
-}
-
-// destroyTime is the entry of one machine in Remover.file.
-type destroyTime struct {
-	Epoch uint64 `json:"epoch"`
-	At    int64  `json:"unix_ms"`
-}
-
-// load reads the file.
-func (r *Remover) load() error {
-	if r.file == "" {
-		return nil
-	}
-	b, err := os.ReadFile(r.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	var all map[fleet.MachineID]destroyTime
-	if err == nil {
-		err = json.Unmarshal(b, &all)
-	}
-	if err != nil {
-		return fmt.Errorf("read the times at which machines were destroyed: %s: %w (if you remove the file, their ids stay blocked for 24 hours from now)", r.file, err)
-	}
-	for id, d := range all {
-		r.ends[id] = endedRow{why: claim.Destroyed, epoch: d.Epoch, at: time.UnixMilli(d.At)}
-	}
-	return nil
-}
-
-// SaveDestroyTimes writes the file if it is out of date.
-func (r *Remover) SaveDestroyTimes() error {
-	if r.file == "" || !r.unsaved {
-		return nil
-	}
-	all := map[fleet.MachineID]destroyTime{}
-	for id, e := range r.ends {
-		if e.why == claim.Destroyed {
-			all[id] = destroyTime{e.epoch, e.at.UnixMilli()}
-		}
-	}
-	b, err := json.Marshal(all)
-	if err == nil {
-		err = renameio.WriteFile(r.file, b, 0o600)
-	}
-	if err != nil {
-		return fmt.Errorf("save the times at which machines were destroyed: %w", err)
-	}
-	r.savedAt, r.unsaved = r.cfg.Now(), false
-	return nil
 }

@@ -47,9 +47,7 @@ func TestDestroyedMachinesAreNotReadInEveryRound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w.Remover, err = ledger.NewRemover(w.Ledger, ""); err != nil {
-		t.Fatal(err)
-	}
+	w.Remover = ledger.NewRemover(w.Ledger)
 	const many = 300
 	w.publish(ins(many)...)
 	var ids []fleet.MachineID

@@ -65,8 +65,5 @@ func (s *Sweeper) Run(ctx context.Context) error {
 			wait = beat.Until(pause)
 		}
 	}
-	if err := s.remover.SaveDestroyTimes(); err != nil {
-		s.log.Warn("cannot save the times at which machines were destroyed: their ids will stay blocked for longer", "err", err)
-	}
 	return nil
 }
