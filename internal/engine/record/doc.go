@@ -88,4 +88,7 @@
 // without a node name applies to all nodes that are not listed. In a vector, an entry with
 // boot 0 has a boot as its sequence, and says that all earlier incarnations of its node were
 // received completely. If it has no node name, it says so of all nodes without such an entry.
+//
+// In a tombstone horizon, an entry with boot 0 and no node name may have a table id as its bits.
+// Its sequence is the highest timestamp of that table's dropped tombstones.
 package record

@@ -77,7 +77,7 @@ func (v Vector) Join(u Vector) {
 	past := Vector{}
 	for _, x := range []Vector{v, u} {
 		for w := range x { // in any order
-			if w.Boot == 0 {
+			if w.Boot == 0 && !w.isTable() {
 				past[w] = max(v.past(w.Node), u.past(w.Node))
 			}
 		}
@@ -85,7 +85,7 @@ func (v Vector) Join(u Vector) {
 	for w, version := range u { // in any order
 		v[w] = max(v[w], version)
 	}
-	maps.DeleteFunc(v, func(w Incarnation, _ Sequence) bool { return Sequence(w.Boot) < past.past(w.Node) })
+	maps.DeleteFunc(v, func(w Incarnation, _ Sequence) bool { return !w.isTable() && Sequence(w.Boot) < past.past(w.Node) })
 	for w, boot := range past { // in any order
 		if w == (Incarnation{}) || boot < past[Incarnation{}] {
 			v[w] = boot

@@ -21,7 +21,7 @@
 //     was received. All earlier ones were received too.
 //   - A tombstone stands for a deleted shared row. A deleted owned row leaves nothing.
 //   - The tombstone horizon has, for each incarnation, the last sequence whose tombstone was
-//     dropped here.
+//     dropped here. For each shared table, it has the highest timestamp of those tombstones.
 //   - The log has the latest changesets in order of arrival: as many as fill a quarter of the
 //     database, and at least 16 MiB. A changeset stays longer if a watch has not read it yet.
 //     The log has at most 100,000 changesets and about 256 MiB.
@@ -62,10 +62,10 @@
 // The peer answers from one snapshot, in pages of 256 KiB:
 //
 //  1. Shared rows and tombstones beyond the requester's vector, unless step 3 includes them
-//     all.
+//     all and the requester is not below the horizon.
 //  2. Its vector and horizon, which the requester adds to its own. If the requester was below
 //     the horizon, the answer has listed all shared rows. The requester then drops the rows
-//     that the peer has received and no longer has.
+//     that the peer has received and no longer has, and sets its late rows aside.
 //  3. For each node with a later position, either the changesets in between or all of that
 //     node's owned rows, which replace the requester's in one transaction. The peer sends rows
 //     if the changesets are not in its log, or if they take more than 1 MiB and more than a
@@ -103,7 +103,12 @@
 //
 // # Garbage collection
 //
-// A tombstone is dropped once the node has run for 7 days since the tombstone arrived.
+// A tombstone is dropped once the node has run for 7 days since the tombstone arrived, or for
+// 12 weeks if a node that was not evicted has been missing for half a week.
+//
+// A write is late if the vector does not cover it, its timestamp is not above that of its table
+// in the horizon, and it would create a row. It is set aside: it counts as received, but only
+// an operator can publish it. Other nodes agree because they take vector and horizon together.
 //
 // A node remembers 1,000 evicted nodes and superseded incarnations. Beyond that it forgets the
 // older half, and keeps one boot number in their place, as part of the horizon. A node that is
@@ -133,6 +138,8 @@
 //     the tombstone. B returns, and x is back.
 //   - Below the horizon, only rows that the peer has received are dropped. Otherwise: B writes
 //     y while offline. A has never seen y, so B drops it, and the write is lost.
+//   - Late writes are set aside. Otherwise: B writes x while offline. A deletes x and drops the
+//     tombstone. B returns, and x is back.
 //   - A tombstone ages only while the node runs, not by the wall clock. Otherwise: A deletes
 //     x, and its clock is 8 days ahead for a minute. A drops the tombstone. An older write of
 //     x arrives, and x is back.
@@ -177,8 +184,7 @@
 //   - Subscriptions and watches report rows one by one, and do not mark where a transaction
 //     ends.
 //
-// Garbage collection has limits too. A write that has not reached some node for 7 days may
-// bring a deleted row back, on all nodes alike. If 500 other nodes are evicted before an
+// Garbage collection has limits too. If 500 other nodes are evicted before an
 // evicted node's last shared writes have reached every node, those writes may be lost. If a
 // node is missing while 10,000 others are evicted or restart, nodes that joined on its side of
 // the partition may count as evicted.

@@ -108,6 +108,8 @@ func TestConformance(t *testing.T) {
 		"a lost disk": lostDisk, "forget": forgets, "the age of a tombstone": ages, "clocks that jump": jumps, "evict": evicts, "names that are used once": names, "a newcomer beyond a cut": newcomers, "a running node's rows stand": stands, "begin": begins, "repair": repairs, "unite": unites,
 		"feed": feeds, "feed over restarts": restarts, "feed of a sync": feedOfSync, "withheld": withholds, "constraints": constraints, "owners": owners, "reach": reaches,
 		"deleted ranked rows": rankedTombstones, "lookup": looksUp,
+		"late writes arrive": lateWrites(false), "late writes stay at home": lateWrites(true),
+		"a late row is written again": lateRowIsWrittenAgain, "a slow clock is not late": slowClockIsNotLate,
 		"whole transactions": whole, "an answer over the limit": overTheLimit,
 		"random": func(s *suite) { random(s, seeded.First(t)) },
 	} {

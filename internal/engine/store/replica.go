@@ -88,7 +88,7 @@ type Answer interface {
 // position of a node, it has received all shared rows that the node wrote before.
 type Page struct {
 	Shared  []record.Changeset // shared rows and tombstones, in the changesets that wrote them
-	Kept    []record.Hash      // HashOfRow of every shared row that the peer has, if Covered.Listed
+	Kept    []record.Hash      // HashOfRow and HashOfKey of every shared row that the peer has, if Covered.Listed
 	Covered *Covered           // comes after the last shared row; nil before
 	Log     []record.Changeset // changesets as they were pushed
 	Sets    []Set              // owned rows
@@ -101,6 +101,10 @@ func HashOfRow(t record.TableID, k record.Key, at record.Position) record.Hash {
 	all := blake3.Sum256(append(record.AppendPosition(b, at), k...))
 	return record.Hash(all[:16])
 }
+
+// HashOfKey says in Page.Kept that the peer has some version of a row. It is listed only for an asker
+// that has writes which the peer lacks.
+func HashOfKey(t record.TableID, k record.Key) record.Hash { return HashOfRow(t, k, record.Position{}) }
 
 // Covered ends the shared part of an answer: the asker has received what Shared covers.
 type Covered struct {

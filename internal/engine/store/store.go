@@ -168,10 +168,11 @@ const (
 	ReasonOwner      Reason = "owner"      // a node wrote a row of another node; it is never shown, and only a stub is kept
 	ReasonPanic      Reason = "panic"      // the program panicked while it applied the record
 	ReasonCrash      Reason = "crash"      // the process ended twice while it applied the record; tried again by another version of the program, and every hour
+	ReasonLate       Reason = "late"       // it is older than a delete that was forgotten; no peer gets it, and a release writes it anew
 )
 
 // Reasons lists all reasons.
-var Reasons = [...]Reason{ReasonSchema, ReasonClock, ReasonConstraint, ReasonOwner, ReasonPanic, ReasonCrash}
+var Reasons = [...]Reason{ReasonSchema, ReasonClock, ReasonConstraint, ReasonOwner, ReasonPanic, ReasonCrash, ReasonLate}
 
 // Snapshot is a consistent view of a store. Close it soon: until then the write-ahead log
 // keeps growing.

@@ -35,7 +35,7 @@ type state struct {
 	have    record.Received
 	horizon record.Vector // shared between states: clone it before a change
 	rows    rows
-	foreign []*stored // rows that were written in another node's name
+	foreign []*stored // rows that were written in another node's name, or set aside
 	log     []entry   // the latest entries; the first only marks where the others begin
 	clock   hlc.Clock
 	age     store.Age // measures the age of tombstones

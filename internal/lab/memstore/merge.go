@@ -51,16 +51,17 @@ func (s *Store) merge(k stored, received bool) (withheld bool) {
 	p := placeOf(k.rec)
 	was := s.st.rows.get(p)
 	is := was
+	old := s.st.horizon.MayHaveDeleted(k.rec) && !s.st.have.Shared.Covers(s.cfg.Mutant.Origin(k.at)) && s.cfg.Mutant != ShowsLate
 	verdict := merge.Decide(
-		merge.Incoming{Record: k.rec, At: k.at, Received: received, Refusal: k.reason},
-		merge.Existing{Visible: was.visible.rank(), Withheld: was.withheld.rank()},
+		merge.Incoming{Record: k.rec, At: k.at, Received: received, Refusal: k.reason, Old: old},
+		merge.Existing{Visible: was.visible.rank(), Withheld: was.withheld.rank(), Live: was.latest() != nil && !was.latest().rec.Deleted},
 	)
 	if verdict.Supersedes {
 		is.withheld = nil
 	}
 	k.reason = verdict.Reason
 	switch verdict.Action {
-	case merge.Stub:
+	case merge.Stub, merge.SetAside:
 		s.st.foreign = append(s.st.foreign, &k)
 	case merge.Withhold:
 		is.withheld = &k
@@ -193,6 +194,7 @@ func (s *Store) Forget(_ context.Context, before time.Time, limit int) (dropped 
 			if dropped++; s.cfg.Mutant != NoFloor {
 				s.st.horizon = maps.Clone(s.st.horizon)
 				s.st.horizon.Add(at)
+				s.st.horizon.AddDelete(k.rec)
 			}
 		}
 		return nil
@@ -267,8 +269,18 @@ func (r *receiver) take(p store.Page) {
 // deleted.
 func (s *Store) cover(c store.Covered, there map[record.Hash]bool) {
 	stays := func(k *stored) *stored {
-		if k == nil || there[store.HashOfRow(k.rec.Table, k.rec.Key, k.at)] || !c.Shared.Covers(s.cfg.Mutant.Origin(k.at)) && s.cfg.Mutant != DropAll {
+		if k == nil {
+			return nil
+		}
+		peer := c
+		if s.cfg.Mutant == DropAll || c.Shared.Covers(s.cfg.Mutant.Origin(k.at)) {
+			peer.Shared = record.Vector{k.at.Incarnation: k.at.Sequence}
+		}
+		switch merge.Listed(k.rec, k.at, peer, there) {
+		case merge.Show:
 			return k
+		case merge.SetAside:
+			s.st.foreign = append(s.st.foreign, &stored{rec: k.rec, at: k.at, reason: store.ReasonLate})
 		}
 		return nil
 	}
@@ -280,6 +292,9 @@ func (s *Store) cover(c store.Covered, there map[record.Hash]bool) {
 	s.st.have.Shared.Join(c.Shared)
 	s.st.horizon = maps.Clone(s.st.horizon)
 	s.st.horizon.Join(c.Horizon)
+	for _, t := range s.st.tables {
+		s.st.clock.Observe(s.st.horizon.LastDelete(t.ID))
+	}
 }
 
 // applyCopy applies a copy of all rows of a node, unless this node has a later one.

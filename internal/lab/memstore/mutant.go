@@ -22,6 +22,7 @@ const (
 	DropAll      Mutant = "rows are dropped that the donor never received"
 	ForgetEarly  Mutant = "tombstones are dropped that were not received"
 	ByWall       Mutant = "a clock that jumps makes tombstones old"
+	ShowsLate    Mutant = "a write shows that is older than a dropped tombstone"
 	OldStart     Mutant = "a start goes on in its old incarnation"
 	TakesEvicted Mutant = "a start takes its own eviction"
 	TakesOwn     Mutant = "a node takes its own rows from others"
@@ -31,7 +32,7 @@ const (
 )
 
 // Mutants lists all mutants.
-var Mutants = [...]Mutant{OverGap, Again, ByNode, VectorFirst, OwnedFirst, NoFloor, DropAll, ForgetEarly, ByWall, OldStart, TakesEvicted, TakesOwn, NoTrace, ForgetAlone, AwayToo}
+var Mutants = [...]Mutant{OverGap, Again, ByNode, VectorFirst, OwnedFirst, NoFloor, DropAll, ForgetEarly, ByWall, ShowsLate, OldStart, TakesEvicted, TakesOwn, NoTrace, ForgetAlone, AwayToo}
 
 // Origin returns the position under which the version vector counts a changeset.
 func (m Mutant) Origin(at record.Position) record.Position {
@@ -54,7 +55,7 @@ func (m Mutant) forget(h record.Received, horizon record.Vector, most int, met [
 	h.Forget(horizon, most, met)
 	for _, v := range []record.Vector{h.Shared, horizon} {
 		maps.DeleteFunc(v, func(w record.Incarnation, _ record.Sequence) bool {
-			return w.Boot == 0 && (m == NoTrace || m == AwayToo && w.Node != "")
+			return w.Boot == 0 && w.Bits == 0 && (m == NoTrace || m == AwayToo && w.Node != "")
 		})
 	}
 	if m == NoTrace {

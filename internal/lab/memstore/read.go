@@ -165,8 +165,8 @@ func (v *snapshot) Answer(q store.Question) (store.Answer, error) {
 	if v.mutant == OwnedFirst {
 		*a, sets = append(sets, nil), nil
 	}
-	if !tails.Reached.CoversAll(st.have.Shared) {
-		covered := store.Covered{Shared: st.have.Shared, Horizon: st.horizon, Listed: !q.Have.Shared.CoversAll(st.horizon)}
+	if below := !q.Have.Shared.CoversAll(st.horizon); below || !tails.Reached.CoversAll(st.have.Shared) {
+		covered := store.Covered{Shared: st.have.Shared, Horizon: st.horizon, Listed: below}
 		if v.mutant == VectorFirst && !covered.Listed {
 			*a = append(*a, func(p *store.Page) { p.Covered = &covered }, nil)
 		}
@@ -177,6 +177,9 @@ func (v *snapshot) Answer(q store.Question) (store.Answer, error) {
 			}
 			for _, k := range st.shared() {
 				p.Kept = append(p.Kept, store.HashOfRow(k.rec.Table, k.rec.Key, k.at))
+				if !k.rec.Deleted && !st.have.Shared.CoversAll(q.Have.Shared) {
+					p.Kept = append(p.Kept, store.HashOfKey(k.rec.Table, k.rec.Key))
+				}
 			}
 		})
 	}

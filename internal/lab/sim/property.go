@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
 
@@ -103,8 +102,8 @@ func sharedBefore(v *view) error {
 	return nil
 }
 
-// latestVersionShows allows two known limits, and counts them: rows whose writer was forgotten too
-// early, and deleted rows whose tombstone was dropped before an older write arrived.
+// latestVersionShows allows no row that is older than a delete which the replica has received. A
+// write that a node has set aside may be missing. So may one whose writer was forgotten too early.
 func latestVersionShows(v *view) error {
 	m, f := v.replica.history, v.replica.fleet
 	for p, acks := range m.acks {
@@ -116,14 +115,16 @@ func latestVersionShows(v *view) error {
 		if i < 0 {
 			return fmt.Errorf("%s has %v of row %q, which nobody wrote in this life of its region", v.replica.ID(), shown.at, p.key)
 		}
+		for i+1 < len(acks) && acks[i].at != shown.at && (m.aside[dot{p, acks[i].at}] || !v.covers(acks[i].at)) {
+			i++
+		}
 		w := acks[i]
 		deleted := slices.ContainsFunc(acks[:i+1], func(w written) bool { return w.rec.Deleted })
 		switch {
 		case slices.ContainsFunc(acks, func(w written) bool { return m.unheard[w.at] }): // any version may win
 			f.hit(HitUnheard)
 		case w.at == shown.at, deleted && !shown.live():
-		case deleted && m.late[dot{p, shown.at}]:
-			f.hit(HitReturned)
+		case !shown.live() && slices.ContainsFunc(acks[:i+1], func(w written) bool { return m.aside[dot{p, w.at}] }): // it had replaced w
 		default:
 			return fmt.Errorf("%s received %v of row %q, and has %v", v.replica.ID(), w.at, p.key, shown.at)
 		}
@@ -154,9 +155,12 @@ func allShows(f *simulation) error {
 			}))
 		}
 		for _, h := range r.withheld() {
+			if h.Reason == store.ReasonLate {
+				f.hit(HitAside)
+				continue
+			}
 			f.hit(HitWithheld)
-			i := slices.IndexFunc(r.history.tables, func(t schema.Table) bool { return t.Name == h.Table })
-			p := place{r.history.tables[i].ID, h.Key}
+			p := r.history.placeOf(h)
 			delete(want, p)
 			delete(got, p)
 		}

@@ -157,7 +157,7 @@ func (r *replica) truth(from database) *history {
 		}
 		m.acks[p] = slices.DeleteFunc(slices.Clone(acks), func(w written) bool { return !v.covers(w.at) && w.at != v.shared[p].at })
 	}
-	m.dropped, m.late, m.unheard = maps.Clone(of.dropped), maps.Clone(of.late), maps.Clone(of.unheard)
+	m.aside, m.unheard = maps.Clone(of.aside), maps.Clone(of.unheard)
 	m.forgot, m.damaged, m.mistakes = slices.Clone(of.forgot), of.damaged, of.mistakes
 	return m
 }

@@ -41,7 +41,7 @@ func (c Counts) add(o Counts) {
 const (
 	HitBack      = "a start on a replaced disk had all its rows back"
 	HitGone      = "a start on a replaced disk lost rows that no peer told of"
-	HitReturned  = "a deleted row came back: an older write was late"
+	HitAside     = "a write was set aside: it was older than a dropped tombstone"
 	HitLeft      = "a shared write left with the disks that had it"
 	HitUnheard   = "what a node had not received was forgotten with its writer"
 	HitEarly     = "a changeset came before another"
@@ -61,7 +61,7 @@ const (
 
 // MustHit lists them, except those that are too rare.
 func MustHit() []string {
-	return []string{HitBack, HitGone, HitLeft, HitUnheard, HitEarly, HitFailed, HitRepaired, HitPushed, HitWithheld, HitHanded, HitDestroyed, HitTwice, HitReseeded, HitBackAgain, HitJoined, HitLooped, HitRedefined}
+	return []string{HitBack, HitGone, HitAside, HitLeft, HitUnheard, HitEarly, HitFailed, HitRepaired, HitPushed, HitWithheld, HitHanded, HitDestroyed, HitTwice, HitReseeded, HitBackAgain, HitJoined, HitLooped, HitRedefined}
 }
 
 // Run performs the script of a seed, then ends all faults and checks that all nodes become

@@ -264,16 +264,9 @@ func (r *replica) takePart(from *replica, pages int) {
 
 // forget drops tombstones, whatever their age.
 func (r *replica) forget() {
-	before := r.look()
 	_, err := r.Store.Forget(context.Background(), r.proc.Wall().Add(time.Hour), 1000)
 	must(err)
 	r.invalidate()
-	after := r.look()
-	for p, t := range before.shared {
-		if t.rec.Deleted && after.shared[p].rank == "" {
-			r.history.forgotten(before, p, t)
-		}
-	}
 	r.did("forgets")
 }
 

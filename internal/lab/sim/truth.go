@@ -52,8 +52,7 @@ type history struct {
 	nodes    map[record.Node]*author
 	was      map[record.Position]rows // all states of each node's owned rows, by position
 	acks     map[place][]written      // acknowledged versions of each shared row, the highest first
-	dropped  map[dot]bool             // tombstones that a node has dropped
-	late     map[dot]bool             // older writes that arrived after the tombstone was dropped
+	aside    map[dot]bool             // writes that a node has set aside for an operator
 	forgot   []record.Vector          // version vectors of nodes when they forgot evicted ones
 	unheard  map[record.Position]bool // changesets that such a vector covers, although the node never received them
 	pushed   []record.Changeset       // changesets that may still be delivered
@@ -78,7 +77,7 @@ type author struct {
 func newHistory(cluster, shard string, tables []schema.Table) *history {
 	return &history{
 		cluster: cluster, shard: shard, tables: tables, nodes: map[record.Node]*author{}, was: map[record.Position]rows{{}: {}},
-		acks: map[place][]written{}, dropped: map[dot]bool{}, late: map[dot]bool{}, unheard: map[record.Position]bool{},
+		acks: map[place][]written{}, aside: map[dot]bool{}, unheard: map[record.Position]bool{},
 	}
 }
 
@@ -148,22 +147,12 @@ func (m *history) opened(f *simulation, a *author, at record.Position, before ro
 func (m *history) acknowledged(p place, w written) {
 	i, _ := slices.BinarySearchFunc(m.acks[p], w, func(a, b written) int { return strings.Compare(string(b.rank), string(a.rank)) })
 	m.acks[p] = slices.Insert(m.acks[p], i, w)
-	for _, t := range m.acks[p][:i] {
-		if m.dropped[dot{p, t.at}] {
-			m.late[dot{p, w.at}] = true
-		}
-	}
 }
 
-// forgotten notes the older writes that had not reached a node when it dropped a
-// tombstone.
-func (m *history) forgotten(v *view, p place, t written) {
-	m.dropped[dot{p, t.at}] = true
-	for _, w := range m.acks[p] {
-		if t.beats(w) && !v.covers(w.at) {
-			m.late[dot{p, w.at}] = true
-		}
-	}
+// placeOf returns the row of a withheld record, whose table may be named by its id.
+func (m *history) placeOf(h store.Withheld) place {
+	i := slices.IndexFunc(m.tables, func(t schema.Table) bool { return h.Table == t.Name || h.Table == fmt.Sprintf("%016x", uint64(t.ID)) })
+	return place{m.tables[i].ID, h.Key}
 }
 
 // forgottenNodes notes the writes that a node had not received when it forgot evicted nodes.
@@ -231,6 +220,13 @@ func (r *replica) viewOf(s store.Store) *view {
 			}
 		}
 	})
+	withheld, err := snap.Withheld()
+	must(err)
+	for _, h := range withheld {
+		if h.Reason == store.ReasonLate {
+			r.history.aside[dot{r.history.placeOf(h), h.Point}] = true
+		}
+	}
 	for n := range v.have.Nodes {
 		if n == "" {
 			continue // stands for all nodes that were forgotten

@@ -33,7 +33,7 @@ func transactionsAreWhole(v *view) error {
 				}
 			case has.at == at:
 				shown = &c.Records[i]
-			case record.Wins(r.Rank(at), has.rank) && !v.covers(at): // if it is covered, LATEST checks the row
+			case record.Wins(r.Rank(at), has.rank) && !v.covers(at) && !m.aside[dot{place{r.Table, r.Key}, at}]: // if it is covered, LATEST checks the row
 				missing = &c.Records[i]
 			}
 		}

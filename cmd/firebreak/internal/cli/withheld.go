@@ -156,7 +156,7 @@ node, table, key, detail, since_unix_ms, bytes |
 hash | hash of the record's content, which identifies the record
 lane | on a global node: the region that the record belongs to
 point | id of the changeset that contained the record
-reason | schema, constraint, clock, panic, crash or owner: see docs/reference/replication.md
+reason | schema, constraint, clock, panic, crash, owner or late: see docs/reference/replication.md
 stub | true if the record's content was discarded
 `
 

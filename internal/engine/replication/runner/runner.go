@@ -46,7 +46,7 @@ type Sender interface {
 	Ask(ctx context.Context, to record.Node, question []byte) ([]byte, error)
 }
 
-// TombstoneAge is how long a node keeps the tombstone of a shared row.
+// TombstoneAge is how long a node keeps the tombstone of a shared row, unless a node is missing.
 const TombstoneAge = 7 * 24 * time.Hour
 
 // Config of a runner.
@@ -335,13 +335,28 @@ func (r *Runner) Peers() int { return len(*r.to.Load()) }
 // [record.Received.Forget].
 const maxEnded = 1000
 
+// missingAges says how many times longer tombstones stay while a node is missing: 12 weeks. That node's
+// writes would otherwise be set aside when it returns.
+const missingAges = 12
+
 // forget drops old tombstones, and the entries of nodes that ended long ago, once a minute.
 func (r *Runner) forget(ctx context.Context) {
+	lastMet := map[record.Node]time.Time{} // when this node last had everything of a peer
 	for backoff.Wait(ctx, time.Minute) == nil {
-		err := r.forgetTombstones(ctx)
 		r.mu.Lock()
 		met, all := r.core.Met()
 		r.mu.Unlock()
+		maps.DeleteFunc(lastMet, func(_ record.Node, at time.Time) bool { return time.Since(at) > r.cfg.Age/2 })
+		for i := 0; all && i < len(met); i++ {
+			lastMet[met[i]] = time.Now()
+		}
+		age := r.cfg.Age
+		for n, at := range r.cfg.Store.Received().Nodes { // in any order
+			if n != r.cfg.Node && !at.Evicted() && lastMet[n].IsZero() {
+				age = missingAges * r.cfg.Age
+			}
+		}
+		err := r.forgetTombstones(ctx, age)
 		if err == nil && all {
 			err = r.cfg.Store.ForgetNodes(ctx, maxEnded, met...)
 		}
@@ -352,10 +367,10 @@ func (r *Runner) forget(ctx context.Context) {
 }
 
 // forgetTombstones drops all old tombstones, in short transactions.
-func (r *Runner) forgetTombstones(ctx context.Context) error {
+func (r *Runner) forgetTombstones(ctx context.Context, age time.Duration) error {
 	const most = 1000
 	for {
-		n, err := r.cfg.Store.Forget(ctx, time.Now().Add(-r.cfg.Age), most)
+		n, err := r.cfg.Store.Forget(ctx, time.Now().Add(-age), most)
 		r.counts.collected.Add(uint64(n))
 		if n < most || err != nil {
 			return err

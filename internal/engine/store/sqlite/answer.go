@@ -68,8 +68,7 @@ func (a *answer) plan(ctx context.Context, c *dbfile.Conn) error {
 	if err != nil {
 		return err
 	}
-	if !tails.Reached.CoversAll(a.have.Shared) {
-		below := !a.q.Have.Shared.CoversAll(a.horizon)
+	if below := !a.q.Have.Shared.CoversAll(a.horizon); below || !tails.Reached.CoversAll(a.have.Shared) {
 		a.addShared(below)
 		a.parts = append(a.parts, func(_ context.Context, _ *dbfile.Conn, p *store.Page, _ int) (int, bool, error) {
 			p.Covered = &store.Covered{Shared: a.have.Shared, Horizon: a.horizon, Listed: below}
@@ -156,10 +155,15 @@ func (a *answer) log(after int64, nodes map[record.Node]bool) part {
 // addShared adds the shared and ranked rows that the peer lacks. If listed is set, it also adds
 // HashOfRow of every such row, so that the peer can drop the others.
 func (a *answer) addShared(listed bool) {
+	keys := listed && !a.have.Shared.CoversAll(a.q.Have.Shared)
 	add := func(p *store.Page, r record.Record, at record.Position, wall int64) int {
 		size := 0
 		if listed {
 			p.Kept = append(p.Kept, store.HashOfRow(r.Table, r.Key, at))
+			size += len(record.Hash{})
+		}
+		if keys && !r.Deleted {
+			p.Kept = append(p.Kept, store.HashOfKey(r.Table, r.Key))
 			size += len(record.Hash{})
 		}
 		if !a.wants(r, at) {
@@ -189,7 +193,7 @@ func (a *answer) addShared(listed bool) {
 			}))
 		}
 	}
-	a.parts = append(a.parts, a.withheld(func(h *withheldRecord) bool { return h.Kind != record.Owned }, func(p *store.Page, h *withheldRecord) int {
+	a.parts = append(a.parts, a.withheld(func(h *withheldRecord) bool { return h.Kind != record.Owned && h.replicates() }, func(p *store.Page, h *withheldRecord) int {
 		return add(p, h.Record, record.Position{Incarnation: a.names[h.incarnation], Sequence: h.sequence}, h.wall)
 	}))
 }
@@ -218,7 +222,7 @@ func (a *answer) addSet(at record.Position) {
 	}
 	withheld := map[rowKey]bool{}
 	mine := func(h *withheldRecord) bool {
-		return h.Kind == record.Owned && a.names[h.incarnation].Node == n && h.reason != store.ReasonOwner
+		return h.Kind == record.Owned && a.names[h.incarnation].Node == n && h.replicates()
 	}
 	if !at.Evicted() { // an evicted node has no rows
 		a.parts = append(a.parts, a.withheld(mine, func(p *store.Page, h *withheldRecord) int {

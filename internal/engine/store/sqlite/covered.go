@@ -7,37 +7,37 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/merge"
 )
 
-// deletedRow is a shared row that a peer has deleted: the peer has received it and no longer has
-// it.
+// deletedRow is a shared row that a peer has deleted, or may have deleted: see [merge.Listed].
 type deletedRow struct {
 	table    *layout.Table // nil if the record is withheld
 	key      []record.Value
 	withheld record.Hash
 	at       record.Position
+	action   merge.Action
 }
 
-// findDeleted returns the rows that shared covers and that are not in kept.
-func (m *merger) findDeleted(ctx context.Context, c *dbfile.Conn, shared record.Vector, kept map[record.Hash]struct{}) (out []deletedRow, err error) {
+// findDeleted returns the rows that do not stay, now that a peer has listed its own in kept.
+func (m *merger) findDeleted(ctx context.Context, c *dbfile.Conn, peer store.Covered, kept map[record.Hash]bool) (out []deletedRow, err error) {
 	starts, err := startsIn(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	gone := func(t record.TableID, k record.Key, at record.Position) bool {
-		_, stays := kept[store.HashOfRow(t, k, at)]
-		return !stays && shared.Covers(at)
+	add := func(r record.Record, g deletedRow) {
+		if g.action = merge.Listed(r, g.at, peer, kept); g.action != merge.Show {
+			out = append(out, g)
+		}
 	}
 	for _, t := range m.db.tables().All {
 		if t.Kind != record.Shared && t.Kind != record.Ranked {
 			continue
 		}
-		err := c.Rows(ctx, "SELECT _fb_w, _fb_v, "+layout.List(keyNames(t))+" FROM "+t.Metadata, nil, func(r []record.Value) error {
-			key, err := record.EncodeKey(r[2:]...)
+		err := c.Rows(ctx, "SELECT _fb_w, _fb_v, _fb_ord, _fb_del, "+layout.List(keyNames(t))+" FROM "+t.Metadata, nil, func(r []record.Value) error {
+			key, err := record.EncodeKey(r[4:]...)
 			at := record.Position{Incarnation: starts[r[0].Int], Sequence: record.Sequence(r[1].Int)}
-			if err == nil && gone(t.ID, key, at) {
-				out = append(out, deletedRow{table: t, key: r[2:], at: at})
-			}
+			add(record.Record{Table: t.ID, Kind: t.Kind, Key: key, Order: r[2].Data, Deleted: r[3].Int != 0}, deletedRow{table: t, key: r[4:], at: at})
 			return err
 		})
 		if err != nil {
@@ -47,8 +47,8 @@ func (m *merger) findDeleted(ctx context.Context, c *dbfile.Conn, shared record.
 	err = c.Rows(ctx, sqlWithheldAll, nil, func(r []record.Value) error {
 		h := readWithheld(r)
 		at := record.Position{Incarnation: starts[h.incarnation], Sequence: h.sequence}
-		if h.Kind != record.Owned && gone(h.Table, h.Key, at) {
-			out = append(out, deletedRow{withheld: h.hash, at: at})
+		if h.Kind != record.Owned && h.replicates() {
+			add(h.Record, deletedRow{withheld: h.hash, at: at})
 		}
 		return nil
 	})
@@ -64,14 +64,18 @@ func startsIn(ctx context.Context, c *dbfile.Conn) (map[int64]record.Incarnation
 	return out, err
 }
 
-// dropDeleted drops a row, unless it has changed since findDeleted.
+// dropDeleted drops a row or sets it aside, unless it has changed since findDeleted.
 func (w *work) dropDeleted(g deletedRow) error {
 	if g.table == nil {
 		r, err := w.c.Row(sqlWithheldByHash, g.withheld[:])
 		if err != nil || r == nil {
 			return err
 		}
-		return w.dropWithheld(readWithheld(r))
+		h := readWithheld(r)
+		if err := w.dropWithheld(h); err != nil || g.action != merge.SetAside {
+			return err
+		}
+		return w.setAside(h.Record, w.sourceOf(h))
 	}
 	s, err := storedFor(w.c, g.table, g.key)
 	if err != nil || s == nil || w.st.positionOf(s.incarnation, s.sequence) != g.at {
@@ -80,10 +84,13 @@ func (w *work) dropDeleted(g deletedRow) error {
 	if err := w.putRow(g.table, g.key, s.row, nil); err != nil {
 		return err
 	}
-	key, err := record.EncodeKey(g.key...)
+	r, err := s.record(g.table, g.key)
+	if err == nil && g.action == merge.SetAside {
+		err = w.setAside(r, &source{at: g.at, id: s.incarnation, wall: s.wall})
+	}
 	if err != nil {
 		return err
 	}
-	w.noteChange(g.table, key, s.row, nil, true, &source{})
+	w.noteChange(g.table, r.Key, s.row, nil, true, &source{})
 	return w.c.Write(g.table.RemoveMetadata, g.key)
 }

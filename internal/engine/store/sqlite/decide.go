@@ -57,6 +57,11 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 	case h.reason == store.ReasonOwner:
 		return fmt.Errorf("release %v: %w: it was written by a node that does not own the row, so it can never be applied; discard it with 'firebreak withheld discard'",
 			hash, store.ErrWithheld)
+	case h.reason == store.ReasonLate:
+		if err := db.releaseLate(ctx, h); err != nil {
+			return fmt.Errorf("release %v: %w", hash, err)
+		}
+		return nil
 	case h.Stub != nil:
 		return fmt.Errorf("release %v: %w: its values were discarded; "+
 			"it will be applied when another node sends the complete record", hash, store.ErrWithheld)
@@ -71,11 +76,36 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 	return nil
 }
 
+// releaseLate writes a record that was set aside as a new write of this node, which replaces it.
+func (db *DB) releaseLate(ctx context.Context, h *withheldRecord) error {
+	_, err := db.update(ctx, mode{}, func(x *tx) error {
+		if _, err := findWithheld(x.c, h.hash); err != nil { // a later write has replaced it
+			return err
+		}
+		var r rowWrite
+		err := x.incoming(&r, x.sourceOf(h), h.Record)
+		if err == nil {
+			err = r.check(x.work)
+		}
+		if err != nil {
+			return err
+		}
+		if r.refusal.reason != "" {
+			return fmt.Errorf("%w: %s: %s", store.ErrWithheld, r.refusal.reason, r.refusal.detail)
+		}
+		return x.Put(r.table.Name, r.row)
+	})
+	return err
+}
+
 // Discard deletes the cells of a withheld record. The stub that remains counts as received, and is
-// passed on to peers instead of the record.
+// passed on to peers instead of the record. A record that was set aside leaves no stub.
 func (db *DB) Discard(ctx context.Context, hash record.Hash) error {
 	err := db.writer.write(mode{durable: true}, func(w *work) error {
 		h, err := findWithheld(w.c, hash)
+		if err == nil && h.reason == store.ReasonLate {
+			return w.dropWithheld(h)
+		}
 		if err != nil || h.Stub != nil {
 			return err
 		}

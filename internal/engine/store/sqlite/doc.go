@@ -50,6 +50,7 @@
 // [store.Reason] lists the reasons, and when each is checked again. A record of an unknown
 // table is applied as soon as the table is defined. Discarding a record drops its values and
 // keeps a stub, which still counts as received and is replaced if the whole record arrives.
+// A late record is the exception: no other node gets it.
 //
 // Only the bad record is withheld, never its batch. A full disk, an I/O error or a shortage of
 // memory withholds nothing. At most 64 MiB of one node's records are withheld

@@ -35,7 +35,7 @@ func (db *DB) Forget(ctx context.Context, before time.Time, limit int) (dropped 
 		now := db.cfg.Now()
 		at := db.age.Look(now)
 		until = db.age.Before(now.Sub(before))
-		return w.c.Exec(sqlPutValue, valueAge, at)
+		return errors.Join(w.c.Exec(sqlPutValue, valueAge, at), w.c.Exec(sqlPutValue, valueClock, int64(w.st.clock.Last())))
 	}); err != nil {
 		return 0, fmt.Errorf("remove old tombstones: %w", err)
 	}
@@ -86,6 +86,7 @@ func (w *work) forget(t *layout.Table, due [][]record.Value, until int64, droppe
 			return err
 		}
 		st.horizon[at.Incarnation] = max(st.horizon[at.Incarnation], at.Sequence)
+		st.horizon.AddDelete(record.Record{Table: t.ID, Kind: t.Kind, Order: s.order})
 		*dropped++
 	}
 	st.moves++

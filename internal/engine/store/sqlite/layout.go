@@ -51,6 +51,7 @@ const (
 	valueSchema = "schema" // schema version: how often the tables have changed
 	valueFrom   = "from"   // [store.Age].From
 	valueAge    = "age"    // [store.Age].At, when it was saved last
+	valueClock  = "clock"  // the hybrid clock, when it was saved last: new writes must be above old tombstones
 	valueTried  = "tried"  // never read: see shortenLog
 )
 

@@ -188,6 +188,7 @@ func (x *tx) timestamp(writes []rowWrite) (string, error) {
 			continue
 		}
 		shared = r.table.Name
+		seen = max(seen, x.st.horizon.LastDelete(r.Table))
 		orders := [2]string{r.visible.order}
 		if r.withheld != nil {
 			orders[1] = r.withheld.Order

@@ -141,7 +141,7 @@ func (w *work) merge(writes []rowWrite) error {
 		return err
 	}
 	for i := range writes {
-		writes[i].decide()
+		w.decide(&writes[i])
 	}
 	blind := w.db.merger.blind.Load() && t != nil && t.Replace != "" && !t.Engine
 	refused, err := w.writeRows(t, writes, blind)
@@ -149,12 +149,17 @@ func (w *work) merge(writes []rowWrite) error {
 		return err
 	}
 	for _, r := range refused {
-		r.decide()
+		w.decide(r)
 	}
 	return w.writeBeside(t, writes, blind)
 }
 
 // decide sets the verdict on r from what check and lookUp have found out.
-func (r *rowWrite) decide() {
-	r.verdict = merge.Decide(merge.Incoming{Record: r.Record, At: r.from.at, Refusal: r.refusal.reason, Completes: r.completes}, r.here)
+func (w *work) decide(r *rowWrite) {
+	old := w.st.horizon.MayHaveDeleted(r.Record) && !w.st.have.Shared.Covers(r.from.at)
+	r.here.Live = r.visible != nil && r.visible.deleted == 0
+	if r.withheld != nil {
+		r.here.Live = !r.withheld.Deleted
+	}
+	r.verdict = merge.Decide(merge.Incoming{Record: r.Record, At: r.from.at, Refusal: r.refusal.reason, Completes: r.completes, Old: old}, r.here)
 }

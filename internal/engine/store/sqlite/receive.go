@@ -18,8 +18,8 @@ const maxStaged = 1 << 30
 type receiver struct {
 	db     *DB
 	why    store.Purpose
-	kept   map[record.Hash]struct{} // shared rows that the peer has: see store.HashOfRow
-	set    []record.Record          // rows of the current set so far
+	kept   map[record.Hash]bool // shared rows that the peer has: see store.HashOfRow
+	set    []record.Record      // rows of the current set so far
 	at     record.Position
 	staged int
 	short  bool // the store has refused a changeset
@@ -30,7 +30,7 @@ type step func(*work) error
 
 // Receive implements [store.Store].
 func (db *DB) Receive(why store.Purpose) store.Receiver {
-	return &receiver{db: db, why: why, kept: map[record.Hash]struct{}{}}
+	return &receiver{db: db, why: why, kept: map[record.Hash]bool{}}
 }
 
 func (r *receiver) Take(ctx context.Context, pages ...store.Page) error {
@@ -80,7 +80,7 @@ func (r *receiver) prepare(ctx context.Context, p store.Page) (steps []step, err
 		steps = append(steps, func(w *work) error { return w.applyShared(p.Shared, r.why) })
 	}
 	for _, h := range p.Kept {
-		r.kept[h] = struct{}{}
+		r.kept[h] = true
 	}
 	if p.Covered != nil {
 		cover, err := r.db.merger.cover(ctx, *p.Covered, r.kept)
@@ -199,12 +199,12 @@ func (w *work) applyShared(cs []record.Changeset, why store.Purpose) error {
 
 // cover returns the step that ends the shared part of an answer: this node has received what the
 // peer has received. If this node was below the peer's tombstone horizon, it also drops the rows
-// that the peer has deleted.
-func (m *merger) cover(ctx context.Context, c store.Covered, kept map[record.Hash]struct{}) (step, error) {
+// that the peer has deleted, and sets aside those that it may have deleted.
+func (m *merger) cover(ctx context.Context, c store.Covered, kept map[record.Hash]bool) (step, error) {
 	var gone []deletedRow
 	if c.Listed {
 		err := m.db.file.Inside.With(ctx, func(r *dbfile.Conn) (err error) {
-			gone, err = m.findDeleted(ctx, r, c.Shared, kept)
+			gone, err = m.findDeleted(ctx, r, c, kept)
 			return err
 		})
 		if err != nil {

@@ -184,6 +184,9 @@ func (w *work) writeBeside(t *layout.Table, writes []rowWrite, blind bool) error
 				return err
 			}
 		}
+		if err := w.replaceLate(r); err != nil {
+			return err
+		}
 		var err error
 		switch r.verdict.Action {
 		case merge.Withhold:

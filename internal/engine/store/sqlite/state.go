@@ -82,6 +82,11 @@ func loadState(c *dbfile.Conn) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
+	clock, err := value(c, valueClock)
+	if err != nil {
+		return nil, err
+	}
+	st.clock.Observe(hlc.Timestamp(clock))
 	if err := st.replay(c); err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ func (db *DB) sum(ctx context.Context, c *dbfile.Conn, s *snapshot, st *state, o
 	}
 	withheld := map[rowKey]bool{}
 	err := c.Rows(ctx, sqlWithheldAll, nil, func(r []record.Value) error {
-		if h := readWithheld(r); h.reason != store.ReasonOwner {
+		if h := readWithheld(r); h.replicates() {
 			withheld[rowKey{h.Table, h.Key}] = true
 			add(h.Record, st.positionOf(h.incarnation, h.sequence), st.incarnations[h.incarnation].Node)
 		}

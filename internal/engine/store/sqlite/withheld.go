@@ -9,21 +9,26 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/merge"
 )
 
 // _fb_withheld has at most one record for each key, the latest. It also has stubs of records that a
 // node wrote in another node's name, one for each incarnation that did so, with its number in
-// foreign_w.
+// foreign_w, and records that were set aside: see lateID.
 const (
 	withheldColumns    = `w, v, wall, ord, del, hash, tbl, key, kind, cells, reason, detail, since, stub`
 	sqlWithheld        = `SELECT ` + withheldColumns + ` FROM _fb_withheld WHERE tbl = ? AND key = ? AND foreign_w = 0`
-	sqlDropWithheld    = `DELETE FROM _fb_withheld WHERE tbl = ? AND key = ? AND foreign_w = 0`
+	sqlLate            = `SELECT ` + withheldColumns + ` FROM _fb_withheld WHERE tbl = ? AND key = ? AND foreign_w = ?`
+	sqlDropWithheld    = `DELETE FROM _fb_withheld WHERE tbl = ? AND key = ? AND hash = ?`
 	sqlWithheldAll     = `SELECT ` + withheldColumns + ` FROM _fb_withheld ORDER BY tbl, key, foreign_w`
 	sqlWithheldByHash  = `SELECT ` + withheldColumns + ` FROM _fb_withheld WHERE hash = ?`
 	sqlWithheldToRetry = `SELECT ` + withheldColumns + ` FROM _fb_withheld WHERE foreign_w = 0 AND stub = 0 AND reason <> 'crash' AND (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT 500`
 	sqlOverWithheld    = `SELECT node FROM _fb_withheld JOIN _fb_writers ON id = w GROUP BY node HAVING sum(length(key) + length(cells) + 128) > ? ORDER BY node`
 	sqlPutWithheld     = `INSERT OR REPLACE INTO _fb_withheld (foreign_w, ` + withheldColumns + `) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
 )
+
+// lateID is the foreign_w of the records that were set aside. Each key has at most one, the latest.
+const lateID = -1
 
 // withheldRecord is a withheld record, or the stub that Discard has left of it.
 type withheldRecord struct {
@@ -35,6 +40,11 @@ type withheldRecord struct {
 	reason      store.Reason
 	detail      string // for people
 	since       int64  // Unix milliseconds when it was withheld first
+}
+
+// replicates reports whether peers get h, and hashes include it.
+func (h *withheldRecord) replicates() bool {
+	return h.reason != store.ReasonOwner && h.reason != store.ReasonLate
 }
 
 func readWithheld(r []record.Value) *withheldRecord {
@@ -104,6 +114,34 @@ func (w *work) withholdStub(r *rowWrite) error {
 	return w.st.loadWithheld(w.c)
 }
 
+// replaceLate drops the record that is set aside for the key of r, unless that is later. It sets r
+// aside if its verdict says so.
+func (w *work) replaceLate(r *rowWrite) error {
+	if w.st.withheld[reasonIndex(store.ReasonLate)] > 0 {
+		old, err := w.list(sqlLate, int64(r.Table), []byte(r.Key), int64(lateID))
+		if err == nil && len(old) > 0 {
+			if old[0].Order > r.Order {
+				return nil
+			}
+			err = w.dropWithheld(old[0])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if r.verdict.Action != merge.SetAside {
+		return nil
+	}
+	h := w.withheldOf(r, refusal{store.ReasonLate, "its node was away for longer than deletes are remembered, so the row may have been deleted since"})
+	w.count(h, 1)
+	return w.putWithheld(h, lateID)
+}
+
+// setAside keeps a record that is no longer in its table or withheld.
+func (w *work) setAside(r record.Record, from *source) error {
+	return w.replaceLate(&rowWrite{Record: r, from: from, verdict: merge.Verdict{Action: merge.SetAside}})
+}
+
 // withheldOf converts r to a withheld record.
 func (w *work) withheldOf(r *rowWrite, why refusal) *withheldRecord {
 	h := &withheldRecord{
@@ -132,7 +170,7 @@ func (w *work) putWithheld(h *withheldRecord, foreignID int64) error {
 
 func (w *work) dropWithheld(h *withheldRecord) error {
 	w.count(h, -1)
-	return w.c.Exec(sqlDropWithheld, int64(h.Table), []byte(h.Key))
+	return w.c.Exec(sqlDropWithheld, int64(h.Table), []byte(h.Key), h.hash[:])
 }
 
 // count adds by to the number of withheld records, for a record that is added (1) or removed (-1).
