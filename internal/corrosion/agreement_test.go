@@ -36,7 +36,7 @@ func TestLostAgreementsBringNoDeletedRowBack(t *testing.T) {
 }
 
 // Agreements without the mark of a check are not lost, so rows that are on their way are copied.
-func TestAgreementsOfAnEarlierReleaseRaiseNoDoubt(t *testing.T) {
+func TestAgreementsWithoutAMarkRaiseNoDoubt(t *testing.T) {
 	t.Parallel()
 	m := startMove(t, corrosionSchema)
 	m.addHosts(1)
