@@ -294,7 +294,7 @@ func (n *Node) newEvictor(clocks *clock.Peers) *evict.Evictor {
 	return &evict.Evictor{
 		Region: cfg.Region, Self: record.Node(cfg.Node), GRPC: n.grpcAddress(),
 		Store: n.db, Mesh: n.mesh, Survey: n.peers.Survey, Workers: n.hub.Workers,
-		Connected: n.members.Connected, Responds: clocks.Responds,
+		Connected: n.members.Connected, Responds: clocks.Responds, OwnedRows: n.db.OwnedRows,
 		RespondsAt: func(ctx context.Context, node record.Node, address string) bool {
 			expect := identity.Named(string(node), identity.SameCluster(cfg.Fleet, cfg.cluster()))
 			return rpc.Answers(ctx, cfg.Network, address, cfg.Identity, expect)

@@ -47,6 +47,8 @@ func (n *Node) openStore(ctx context.Context) (err error) {
 func (n *Node) openSchema(ctx context.Context) (err error) {
 	n.schemaFiles, err = schemafile.Open(ctx, schemafile.Config{
 		Dir: n.cfg.Schema, Self: n.cfg.Node, Seedless: n.beganAlone, DB: n.db,
+		// By default, checkpoints go to a directory beside the data.
+		Saved: n.cfg.CheckpointDir != "" && filepath.Clean(n.cfg.CheckpointDir) != filepath.Join(n.cfg.Data, "..", "checkpoints"),
 		OtherVersions: func() []record.Node {
 			if n.mesh == nil { // at the start of a node without seeds
 				return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
@@ -24,13 +25,13 @@ func TestAPartitionThroughShortLivedHostsHealsWithEveryRow(t *testing.T) {
 		limits = expiry.Limits{}
 	}
 	s := newSpotRegion(t, limits)
+	s.prepareNotes("a")
 	a := s.add("a")
 	b := s.add("b")
 	c := s.add("c")
 	s.add("d")
 	s.add("e")
 	s.together()
-	a.mustAddNotes()
 	c.note("before")
 	a.awaitNotes("before")
 	s.awaitNoAlarm()
@@ -66,8 +67,16 @@ func TestAnExpiredHostIsEvictedAndStillComesBack(t *testing.T) {
 	a.awaitWeb("a b c ready")
 }
 
-func (n *node) mustAddNotes() {
-	n.t.Helper()
+// prepareNotes creates a table on the disk of a host that has not started yet. That needs checkpoints.
+func (s *spotRegion) prepareNotes(base string) {
+	s.t.Helper()
+	name := fleet.ShortLivedName(base, "key")
+	cfg := s.config(name)
+	cfg.CheckpointDir = s.t.TempDir()
+	cfg.CheckpointChild = []string{"cat"}
+	n := s.startWith(name, cfg)
+	defer delete(s.nodes, name)
+	defer n.stop()
 	req := &regionv1.AddSchemaRequest{Files: []*regionv1.SchemaFile{{Name: "notes.sql", Sql: "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY)"}}}
 	if _, err := n.daemon.AddSchema(minute(n.t), req); err != nil {
 		n.t.Fatal(err)

@@ -5,12 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region"
 )
@@ -93,34 +94,24 @@ func TestSchemaFilesAreFollowed(t *testing.T) {
 	if err := os.Remove(filepath.Join(c.schema, "a.sql")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "an emptied directory drops nothing, and is told of", look(func(s *regionv1.SchemaStatusResponse) bool {
-		return len(s.GetTables()) == 2 && strings.Contains(s.GetRefused(), "no schema file name ends in .sql")
-	}))
-	write("-- what was here is lost\n")
-	if _, err := n.n.LookAtSchema(minute(t)); err == nil || !strings.Contains(err.Error(), "a.sql contains no statement") {
-		t.Errorf("a file that lost its text: %v", err)
-	}
-	_, err = n.daemon.ApplySchema(minute(t), &regionv1.ApplySchemaRequest{Files: schemaFile("")})
-	if status.Code(err) != codes.InvalidArgument || !look(func(s *regionv1.SchemaStatusResponse) bool { return len(s.GetTables()) == 2 })() {
-		t.Errorf("an empty file applied by hand: %v", err)
-	}
-	if err := os.Remove(filepath.Join(c.schema, "a.sql")); err != nil {
-		t.Fatal(err)
-	}
-	n.stop()
-	n = c.start("w1")
-	eventually(t, "a start with an emptied directory keeps its tables", look(func(s *regionv1.SchemaStatusResponse) bool { return len(s.GetTables()) == 2 && s.GetRefused() != "" }))
-	since := time.Now()
-	write("CREATE TABLE good (id TEXT NOT NULL PRIMARY KEY, v TEXT);")
-	eventually(t, "a table whose file is gone stays for a while", look(func(s *regionv1.SchemaStatusResponse) bool {
-		if len(s.GetTables()) < 2 && time.Since(since) < 5*time.Second {
-			t.Errorf("it is dropped after %v", time.Since(since))
+	loadsAndHas := func(what string, tables int) {
+		t.Helper()
+		_, err := n.n.LookAtSchema(minute(t))
+		if err != nil || !look(func(s *regionv1.SchemaStatusResponse) bool {
+			return len(s.GetTables()) == tables && len(s.GetIdle()) == 0
+		})() {
+			t.Errorf("%s: %v, want %d tables", what, err, tables)
 		}
-		return s.GetRefused() == ""
-	}))
-	if _, err := n.n.LookAtSchema(minute(t)); err != nil || !look(func(s *regionv1.SchemaStatusResponse) bool { return len(s.GetTables()) == 1 })() {
-		t.Errorf("when asked for, the table is not dropped: %v", err)
 	}
+	loadsAndHas("an emptied directory", 2)
+	write("-- what was here is lost\n")
+	loadsAndHas("a file that lost its text", 2)
+	n.stop()
+	write("CREATE TABLE good (id TEXT NOT NULL PRIMARY KEY, v TEXT);")
+	n = c.start("w1")
+	loadsAndHas("a start with half of a file", 2)
+	write("CREATE TABLE good (id TEXT NOT NULL PRIMARY KEY, v TEXT); DROP TABLE IF EXISTS more;")
+	loadsAndHas("DROP TABLE", 1)
 	r, err := n.daemon.ApplySchema(minute(t), &regionv1.ApplySchemaRequest{Files: []*regionv1.SchemaFile{
 		{Name: "b.sql", Sql: "CREATE TABLE good (id TEXT NOT NULL PRIMARY KEY, v TEXT);\nCREATE TABLE by_hand (id TEXT NOT NULL PRIMARY KEY);"},
 	}})
@@ -201,4 +192,57 @@ func TestNodeServesWithTheSchemaThatItHasWhenFilesAreRefusedAtTheStart(t *testin
 		_, _, err := n.query("SELECT id FROM b")
 		return err == nil && !strings.Contains(alarms(), "cannot load the schema files")
 	})
+}
+
+// The refusal does not stop the node, and ends when a permanent host joins.
+func TestNewTableNeedsAHostOrAStorageThatLasts(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	const flags, local = "CREATE TABLE flags (name TEXT NOT NULL PRIMARY KEY);", "-- firebreak: local\nCREATE TABLE cache (id TEXT);"
+	c.schema = t.TempDir()
+	if err := os.WriteFile(filepath.Join(c.schema, "a.sql"), []byte(flags), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	spot := c.start(fleet.ShortLivedName("a", "key"))
+	if got := spot.n.SchemaRefused(); !strings.Contains(got, "new table flags") || !strings.Contains(got, "--checkpoints") {
+		t.Errorf("the files are refused with %q", got)
+	}
+	_, planned := spot.daemon.PlanSchema(minute(t), &regionv1.PlanSchemaRequest{Files: schemaFile(flags)})
+	_, applied := spot.daemon.ApplySchema(minute(t), &regionv1.ApplySchemaRequest{Files: schemaFile(flags)})
+	_, added := spot.daemon.AddSchema(minute(t), &regionv1.AddSchemaRequest{Files: schemaFile(flags)})
+	for _, err := range []error{planned, applied, added} {
+		if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "only short-lived hosts") {
+			t.Errorf("a new table: %v", err)
+		}
+	}
+	if _, err := spot.daemon.ApplySchema(minute(t), &regionv1.ApplySchemaRequest{Files: schemaFile(local)}); err != nil {
+		t.Errorf("a local table: %v", err)
+	}
+
+	dir := c.schema
+	c.schema = ""
+	c.seeds = []string{spot.addr.Gossip}
+	permanent := c.start("w1")
+	c.together()
+	eventually(t, "the files are loaded", func() bool { return spot.n.SchemaRefused() == "" })
+
+	permanent.stop()
+	admin := adminv1.NewAdminServiceClient(spot.conns[0])
+	eventually(t, "the permanent host is evicted", func() bool {
+		_, err := admin.EvictWorker(minute(t), &adminv1.EvictWorkerRequest{Worker: "w1"})
+		return err == nil
+	})
+	c.schema = dir
+	next := c.start(fleet.ShortLivedName("b", "key"))
+	eventually(t, "a new host loads the table that exists", func() bool {
+		_, err := next.n.LookAtSchema(minute(t))
+		return err == nil && next.n.SchemaRefused() == ""
+	})
+	wider := strings.Replace(flags, "KEY", "KEY, value TEXT", 1)
+	if _, err := spot.daemon.ApplySchema(minute(t), &regionv1.ApplySchemaRequest{Files: schemaFile(wider)}); err != nil {
+		t.Errorf("a new column: %v", err)
+	}
+	if _, err := spot.daemon.ApplySchema(minute(t), &regionv1.ApplySchemaRequest{Files: schemaFile(strings.Replace(flags, "flags", "more", 1))}); err == nil {
+		t.Error("a new table is taken after the permanent host has left")
+	}
 }

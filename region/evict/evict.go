@@ -36,6 +36,8 @@ type Evictor struct {
 	Survey    func(context.Context, []record.Node) []runner.Report // see [peer.Client.Survey]
 	Workers   func() []table.Worker                                // returns the rows of fleet_workers
 	Connected func(record.Node) bool                               // reports whether this node is connected with a peer
+	// OwnedRows counts a node's rows in users' tables; "" means none.
+	OwnedRows func(context.Context, record.Node) (string, error)
 	// Responds reports whether a node answers a question over the mesh now.
 	Responds func(context.Context, record.Node) bool
 	// RespondsAt reports whether a node answers at a gRPC address.
@@ -74,6 +76,13 @@ func (e *Evictor) Evict(
 	if machines, err = e.countMachines(ctx, worker); err != nil {
 		return 0, 0, err
 	}
+	rows, err := e.OwnedRows(ctx, name)
+	if err != nil {
+		return 0, 0, err
+	}
+	if rows != "" && !allowShrink {
+		return 0, 0, fmt.Errorf("%w: %w", adminport.ErrInUse, adminport.OwnsRows(worker, machines, rows))
+	}
 	if machines > 0 && !allowShrink {
 		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would stop getting traffic; "+
 			"if its host is gone too, pass --allow-shrink", worker, adminport.ErrInUse, machines)
@@ -92,7 +101,7 @@ func (e *Evictor) Evict(
 	if err != nil {
 		return 0, 0, fmt.Errorf("evict worker %q: %w", worker, err)
 	}
-	e.Logger.Warn("worker evicted", "worker", worker, "boot", boot, "machines", machines, "who", who)
+	e.Logger.Warn("worker evicted", "worker", worker, "boot", boot, "machines", machines, "rows", rows, "who", who)
 	return boot, machines, nil
 }
 

@@ -39,7 +39,7 @@ func TestAnEvictionThatFailedHalfWayIsTriedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	e := Evictor{Region: "iad", Self: "w1", Store: db}
+	e := Evictor{Region: "iad", Self: "w1", Store: db, OwnedRows: db.OwnedRows}
 	if _, err := db.Evict(t.Context(), "w3", record.Position{}); err != nil {
 		t.Fatal(err)
 	}

@@ -19,9 +19,3 @@ const (
 	RuleNumber          Rule = "number"                 // a definition that a later release has written, or too many changes of one table
 	RuleLimit           Rule = "limit"                  // too many tables, columns or indexes
 )
-
-// ChangeRules lists the rules for changes.
-var ChangeRules = [...]Rule{
-	RuleNewNotNull, RuleNewExpression, RuleNewStored, RuleCheckChange, RuleColumnChange, RuleGeneratedChange, RuleKeyChange,
-	RuleKindChange, RuleOptionChange, RuleColumnUsed, RuleNameTaken, RuleLocalChange, RuleRanked, RuleNumber, RuleLimit,
-}

@@ -34,13 +34,6 @@ const (
 	RuleDropIndex    Rule = "drop-index"    // DROP INDEX without IF EXISTS, or of an index that the files create
 )
 
-// FileRules lists the rules for schema files.
-var FileRules = [...]Rule{
-	RuleStatement, RuleSyntax, RuleName, RuleMark, RuleNoKey, RuleNullableKey, RuleChosenKey, RuleRealKey, RuleKeyCollation,
-	RuleOwner, RuleRank, RuleUnique, RuleForeignKey, RuleConflict, RuleTime, RuleColumns, RuleColumnType, RuleDefault,
-	RuleView, RuleTrigger, RuleDropIndex,
-}
-
 // Refusal explains why something is refused.
 type Refusal struct {
 	Rule   Rule

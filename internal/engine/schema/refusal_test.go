@@ -2,6 +2,7 @@ package schema
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -11,9 +12,16 @@ func TestEveryRuleIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range append(FileRules[:], ChangeRules[:]...) {
-		if !strings.Contains(string(page), "`"+string(r)+"`") {
-			t.Errorf("docs/reference/limits.md does not name the rule `%s`", r)
+	for _, file := range []string{"refusal.go", "changerule.go"} {
+		source, err := os.ReadFile(file)
+		rules := regexp.MustCompile(`Rule = "(.*?)"`).FindAllStringSubmatch(string(source), -1)
+		if len(rules) == 0 {
+			t.Fatalf("no rule in %s: %v", file, err)
+		}
+		for _, r := range rules {
+			if !strings.Contains(string(page), "`"+r[1]+"`") {
+				t.Errorf("docs/reference/limits.md does not name the rule `%s`", r[1])
+			}
 		}
 	}
 }

@@ -101,6 +101,7 @@ type Table struct {
 	Strict       bool
 	WithoutRowID bool     // as declared; replicated tables are always created WITHOUT ROWID
 	Local        []string // in a local table (kind zero): the CREATE TABLE and CREATE INDEX statements, as written
+	NoFile       bool     // in a node's record of its loads: an earlier load had the table, and the last one did not
 	ID           record.TableID
 }
 

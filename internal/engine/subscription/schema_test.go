@@ -15,7 +15,7 @@ func (n *node) load(sql string) {
 	n.t.Helper()
 	tables, err := sqlfile.ParseSQL(sql)
 	if err == nil {
-		_, err = n.db.LoadSchema(n.ctx(), ddl.Load{Tables: tables, Who: "test"})
+		_, err = n.db.LoadSchema(n.ctx(), ddl.Load{Tables: tables, Drop: sqlfile.Drops([]sqlfile.File{{SQL: sql}}), Who: "test"})
 	}
 	if err != nil {
 		n.t.Fatal(err)
@@ -69,7 +69,7 @@ func TestWatchesFollowAChangingSchema(t *testing.T) {
 	n.exec("UPDATE d SET z = 'api' WHERE id IN ('k1', 'k2')")
 	check("a generated column")
 	// No rows are written from here on: the schema change alone ends the watches.
-	n.load("CREATE TABLE d (id TEXT NOT NULL PRIMARY KEY, m TEXT, z TEXT, z2 TEXT AS (z || '2'))")
+	n.load("CREATE TABLE d (id TEXT NOT NULL PRIMARY KEY, m TEXT, z TEXT, z2 TEXT AS (z || '2')); DROP TABLE IF EXISTS e")
 	if cs, err := other.w.Next(n.ctx(), other.last); !errors.Is(err, subscription.ErrSchema) {
 		t.Errorf("a table that is gone: %v, %v", cs, err)
 	}

@@ -37,6 +37,7 @@ const (
 	CheckpointUnread  Cause = "checkpoint-unread"
 	CheckpointUnsound Cause = "checkpoint-unsound"
 	SchemaNotLoaded   Cause = "schema-not-loaded"
+	SchemaConflict    Cause = "schema-conflict"
 	RowsMissed        Cause = "rows-missed"
 	RecordsWithheld   Cause = "records-withheld"
 	WithheldFull      Cause = "withheld-full"
@@ -143,6 +144,14 @@ var nodeRows = []Row{
 		Cause: SchemaNotLoaded, Kind: Schema, Severity: Warning, Title: "Schema files not loaded",
 		Text:  []string{"The node cannot load the schema files in {dir}, so the schema is unchanged: {detail}."},
 		Steps: []Step{{Text: "Correct the files; the node reloads them automatically. To see all errors and how to fix them", Command: firebreak("schema", "status")}},
+	},
+	{
+		Cause: SchemaConflict, Kind: Schema, Severity: Warning, Title: "Table defined twice",
+		Text: []string{"Nodes that were apart have each defined the table {table}, and only one definition is in effect.", "This is not in effect: {lost}.", "Values that queries do not show are kept."},
+		Steps: []Step{
+			{Text: "Write the table with all the columns that you want into the schema files in DIR, and apply them", Command: firebreak("schema", "apply", "DIR"), Host: "{place}"},
+		},
+		Subject: []string{"table"},
 	},
 	{
 		Cause: RowsMissed, Kind: NodeMissed, Severity: Warning, Alert: "FirebreakNodeCannotSpeakForItsRegion", Title: "Waiting for a missing node",

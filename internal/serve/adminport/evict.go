@@ -25,6 +25,12 @@ var ErrNoWorker = errors.New("no such worker")
 // ErrInUse says that a worker cannot be evicted in its current state.
 var ErrInUse = errors.New("not evicted")
 
+// OwnsRows refuses to remove a worker that has rows in users' tables. rows counts them by table.
+func OwnsRows(worker string, machines int, rows string) error {
+	return fmt.Errorf("%s has %d machines, and owns rows that would be deleted with it (%s): "+
+		"copy the rows that you need, and add --allow-shrink to remove all that it has", worker, machines, rows)
+}
+
 // IsolatedError says that a node which its peers miss answers at its gRPC address.
 type IsolatedError struct {
 	GRPC   string // host:port at which it answered

@@ -44,6 +44,7 @@ The command refuses to remove:
     - a worker that has machines. --wait drains it and waits while you move
       the machines; --allow-shrink removes the machines along with the worker,
       so that they get no traffic
+    - a worker that owns rows in your tables. --allow-shrink deletes them
     - the last gateway of a region, the last router or the last global node,
       unless you add --force
     - a worker whose whole region does not answer, unless you add both
@@ -71,7 +72,7 @@ The worker daemon stops and leaves with its node; its service files stay. --role
 worker disables only the daemon. Add --allow-shrink to also withdraw the
 machines that the daemon has published from its sources.
 
-Exits with 1 if the worker has machines or --force is needed, with 2 if NAME is
+Exits with 1 if the worker has machines or rows, or --force is needed, with 2 if NAME is
 ambiguous, and with 3 if it is unknown. Exits with 4 if a bare NAME was not
 found, but some region did not answer.`,
 		Annotations: jsonhelp.Section(leaveJSON, revokeJSON, "For a region:"+regionRemoveJSON,
@@ -99,7 +100,7 @@ found, but some region did not answer.`,
 		"allow removing the last gateway of a region, the last router, the last global node, or a region that ran within a day")
 	f.BoolVar(&noRevoke, "no-revoke", false, "only evict or forget the process, and leave its certificate valid")
 	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false,
-		"remove the worker even if it has machines; they no longer get traffic")
+		"remove the worker even if it has machines or rows in your tables; they go with it")
 	cmdflag.Positive(f, &cfg.Wait, "wait", 0, "drain the worker, and wait at most this long for its machines to move")
 	f.String("copy-of", "", "without NAME: this host is a copy of the named one, which stays in the fleet")
 	cmdflag.OptionalRole(c, &role)

@@ -5,6 +5,7 @@ package cli_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -68,5 +69,32 @@ func TestTheCopiesOfAReplicaCountOnlyIfNoOtherStays(t *testing.T) {
 	f.sees(says(f.hosts["w1"].grpc), "region list -o json") // or else w2 would be the last gateway
 	if got := f.does("leave w2 " + longTimeout); says("were removed")(got) {
 		t.Errorf("the pod stays, but: %v", got)
+	}
+}
+
+func TestLeaveCountsTheRowsOfOwnedTables(t *testing.T) {
+	f := newLastingFleet(t)
+	line, _ := f.newToken("--region iad")
+	w1, w2 := f.joinWorker(line, "w1"), f.joinWorker(line, "w2")
+	f.sees(hasLine(`w1 .* ready\nw2 .* ready`), "host list")
+	file := filepath.Join(t.TempDir(), "a.sql")
+	f.check(os.WriteFile(file, []byte("-- firebreak: owned by worker\nCREATE TABLE volumes (worker TEXT NOT NULL, id TEXT NOT NULL, PRIMARY KEY (worker, id));"), 0o600))
+	f.does("schema apply " + file + w2)
+	f.does("exec INSERT/**/INTO/**/volumes/**/VALUES('w2','first'),('w2','last')" + w2)
+	f.sees(says("last"), "query SELECT*FROM/**/volumes"+w1)
+	f.ends(exit.Failed, "leave w2 --force", "(2 in volumes)", "--allow-shrink")
+
+	f.hosts["w2"].stop()
+	f.awaitSilence("iad/w2")
+	f.sees(says(f.hosts["w1"].grpc), "region list -o json") // or else w2 would be the last gateway
+	for _, command := range []string{"leave w2", "leave w2 --no-revoke", "worker evict w2"} {
+		f.ends(exit.Failed, command+" "+longTimeout, "(2 in volumes)", "--allow-shrink")
+	}
+	if got := f.does("host list"); says("revoked")(got) {
+		t.Errorf("a refused command has revoked the host: %v", got)
+	}
+	f.ends(0, "leave w2 --allow-shrink "+longTimeout, "iad/w2 has left")
+	if got := f.does("query SELECT*FROM/**/volumes" + w1); says("last")(got) {
+		t.Errorf("the rows stay: %v", got)
 	}
 }

@@ -30,7 +30,8 @@ docs/guides/schema.md describes renaming, dropping and rollouts.`}
 }
 
 func schemaPlanCommand(e *env) *cobra.Command {
-	return e.withNodeFlags(&cobra.Command{
+	var files rollout.Files
+	c := e.withNodeFlags(&cobra.Command{
 		Use: "plan DIR", Short: "Show what schema files would change, and what it costs", Args: cobra.ExactArgs(1),
 		Long: `Show what the directory's *.sql files would change, compared with the files that
 the queried node loaded last, and how long each step would block writes. Nothing
@@ -38,14 +39,19 @@ is changed. Pass the printed hash to 'firebreak schema apply --plan'.`,
 		Annotations: jsonhelp.Section(schemaPlanJSON),
 		Example:     "  firebreak schema plan schema --node iad/iad-1",
 		RunE: func(c *cobra.Command, args []string) error {
-			plan, err := rollout.Preview(c.Context(), e.client, args[0])
+			files.Dir = args[0]
+			plan, err := rollout.Preview(c.Context(), e.client, files)
 			if err != nil {
 				return err
 			}
 			return printSchemaPlan(&e.printer, plan)
 		},
 	})
+	c.Flags().StringArrayVar(&files.Drop, "drop", nil, dropHelp)
+	return c
 }
+
+const dropHelp = "drop this table, which no file defines; may be repeated"
 
 func schemaApplyCommand(e *env) *cobra.Command {
 	var hash string
@@ -55,10 +61,9 @@ func schemaApplyCommand(e *env) *cobra.Command {
 		Long: `Load schema files on one node of a region (--node, --socket); the other nodes
 follow.
 
-DIR is the whole schema: a table that the node loaded before and that DIR does
-not define is dropped. A renamed table or column is a new, empty one. To undo a
-drop, put the same definition back into the files: the values return, except
-those of a local table.
+A table that DIR does not define stays, and the plan lists it; --drop drops it.
+A renamed table or column is a new, empty one. To undo a drop, put the same
+definition back into the files: the values return, unless the table was local.
 
 With --regions, the files are loaded in one region after another, through a
 router. Nothing is changed unless the plan is the same in every region. The
@@ -93,7 +98,7 @@ command resumes or reverts it.`,
 			case c.Flags().Changed("soak"):
 				return exit.Usagef("--soak is the time between regions, so it requires --regions")
 			}
-			plan, err := rollout.Apply(c.Context(), e.client, cfg.Dir, hash, cfg.Who)
+			plan, err := rollout.Apply(c.Context(), e.client, cfg.Files, hash, cfg.Who)
 			if err != nil {
 				return err
 			}
@@ -103,6 +108,7 @@ command resumes or reverts it.`,
 	c.Flags().StringVar(&hash, "plan", "",
 		"hash that 'schema plan' printed; apply nothing if the schema or the files have changed since (default: no such check)")
 	cmdflag.AllowEmpty(c, "plan")
+	c.Flags().StringArrayVar(&cfg.Drop, "drop", nil, dropHelp)
 	c.Flags().StringVar(&cfg.Who, "who", "", "author name to record in the schema history (default: your user name)")
 	c.Flags().StringSliceVar(&cfg.Regions, "regions", nil,
 		"regions in which to load the files, one after the other")
@@ -149,10 +155,6 @@ func printSchemaPlan(p *printer, plan rollout.Plan) error {
 		var rows [][]string
 		for _, s := range plan.Steps {
 			rows = append(rows, []string{s.Act, s.Table, s.Name, fmt.Sprint(s.Rows), s.PauseText(), s.SQL})
-			if s.Act == "drop table" && s.Rows > 0 {
-				p.note("table %s is dropped because none of these files defines it: "+
-					"its %d rows return if you add it to the files again", s.Table, s.Rows)
-			}
 		}
 		for _, n := range plan.Notes {
 			p.note("%s", n)

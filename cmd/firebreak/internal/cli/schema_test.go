@@ -42,19 +42,28 @@ func TestSchemaLintNeedsNoNode(t *testing.T) {
 	}
 }
 
-// If the files contain only one table, the others are dropped. The answer says
-// how to restore them.
-func TestADroppedTableIsToldWithTheWayBack(t *testing.T) {
+func TestOnlyTheFlagDropsATableThatTheFilesLack(t *testing.T) {
 	n := startNode(t)
-	const old, other = "CREATE TABLE old (id TEXT NOT NULL PRIMARY KEY);", "CREATE TABLE other (id TEXT NOT NULL PRIMARY KEY);"
+	const old, other = "-- firebreak: local\nCREATE TABLE old (id TEXT);", "CREATE TABLE other (id TEXT NOT NULL PRIMARY KEY);"
 	n.ok("", "schema", "apply", n.File("old.sql", old))
-	n.ok("", "exec", "INSERT INTO old VALUES ('a')")
-	if got := n.run("", "schema", "apply", n.File("other.sql", other)); got.code != 0 || !strings.Contains(got.err, "table old is dropped because none of these files defines it: its 1 rows return") {
-		t.Error(got)
+	n.ok("", "exec", "--local", "INSERT INTO old VALUES ('a')")
+	file := n.File("other.sql", other)
+	for _, verb := range []string{"plan", "apply"} {
+		if got := n.run("", "schema", verb, file); got.code != 0 || !strings.Contains(got.err, "table old: no schema file defines it, and it stays; to drop it, run: firebreak schema apply DIR --drop old --node") {
+			t.Errorf("%s: %v", verb, got)
+		}
 	}
-	n.ok("", "schema", "apply", n.File("both.sql", old+other))
 	if got := n.rows("SELECT id FROM old"); !strings.Contains(got, `["a"]`) {
-		t.Errorf("after both were applied: %s", got)
+		t.Errorf("after its file was missing: %s", got)
+	}
+	if got := n.run("", "schema", "apply", file, "--drop", "other"); got.code != 2 || !strings.Contains(got.err, "both create and drop it") {
+		t.Errorf("a table that a file defines: %v", got)
+	}
+	if got := n.run("", "schema", "apply", file, "--drop", "Old"); got.code != 0 || !strings.Contains(got.out, "drop local table") || strings.Contains(got.err, "--drop old") {
+		t.Errorf("--drop: %v", got)
+	}
+	if got := n.run("", "query", "SELECT id FROM old"); !strings.Contains(got.err, "no such table") {
+		t.Errorf("after --drop: %v", got)
 	}
 }
 

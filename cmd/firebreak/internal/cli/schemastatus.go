@@ -126,7 +126,8 @@ nodes | one object for each node:
   withheld | number of withheld records
   refused | why the node has rejected its schema files
 differences | one object for each table that differs:
-  region, table, nodes |
+  region, nodes |
+  table | empty if nodes have received different definitions
   what | what differs, and how to resolve it
 `
 

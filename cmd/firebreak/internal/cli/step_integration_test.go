@@ -30,6 +30,7 @@ var scenes = []struct {
 	{"release", heldMachineIsReleased},
 	{"several", severalMachinesAreHeld},
 	{"schema", schemaIsNotLoaded},
+	{"apart", tableIsDefinedApart},
 	{"missed", nodeIsMissedAndReturns},
 	{"withheld", recordsAreWithheld},
 	{"reseed", nodeMissesAReseed},
@@ -125,6 +126,34 @@ func schemaIsNotLoaded(s *scene) {
 	me.sees(says("a.sql"), args...)
 	write(flagsTable)
 	t.ends()
+}
+
+func tableIsDefinedApart(s *scene) {
+	dir := s.t.TempDir()
+	write := func(columns string) {
+		sql := "CREATE TABLE apart (id TEXT NOT NULL PRIMARY KEY" + columns + ")"
+		if err := os.WriteFile(filepath.Join(dir, "a.sql"), []byte(sql), 0o600); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	w1, w2 := s.two()
+	w2.stop()
+	write(", a TEXT")
+	s.me.acts(ok, "schema", "apply", dir, "--socket", w1.socket)
+	w1.stop()
+	w2.start()
+	write(", b TEXT")
+	s.me.acts(ok, "schema", "apply", dir, "--socket", w2.socket)
+	s.me.acts(ok, "exec", "INSERT INTO apart VALUES ('k', 'hidden')", "--socket", w2.socket)
+	w1.start()
+	t := s.showsWith(alarm.SchemaConflict, "column b as w2 defined it", "status")
+	write(", a TEXT, b TEXT")
+	me, args := t.step(0)
+	args = slices.Clone(args)
+	args[slices.Index(args, "DIR")] = dir
+	me.acts(prints("add column"), args...)
+	t.ends()
+	s.me.sees(says("hidden"), "query", "SELECT b FROM apart", "--socket", w1.socket)
 }
 
 func nodeIsMissedAndReturns(s *scene) {

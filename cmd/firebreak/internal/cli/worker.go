@@ -44,8 +44,8 @@ again, repeat the command after a few seconds.
 If an evicted worker comes back later, its rows return as unconfirmed, and its
 daemon is asked which machines run.
 
-Exits with 1 if the worker's node runs, or if it has machines and --allow-shrink
-is missing. Exits with 3 if the worker is unknown.`,
+Exits with 1 if the worker's node runs, or if it has machines or rows in your
+tables, and --allow-shrink is missing. Exits with 3 if the worker is unknown.`,
 		Annotations: jsonhelp.Section(evictJSON),
 		Example:     `  firebreak worker evict iad/iad-3 --allow-shrink`,
 		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -54,7 +54,7 @@ is missing. Exits with 3 if the worker is unknown.`,
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&shrink, "allow-shrink", false,
-		"remove the worker even if it has machines; they no longer get traffic")
+		"remove the worker even if it has machines or rows in your tables; they go with it")
 	return c
 }
 

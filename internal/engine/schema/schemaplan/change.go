@@ -27,9 +27,16 @@ func (d *differ) change(was *schema.Table, is schema.Table, now schemarecord.Def
 		return
 	}
 	c := change{differ: d, def: now, table: now.Table}
-	for _, p := range before {
-		if n := findPart(there, p); findPart(after, p) == nil && n != nil && n.SQL == p.SQL {
-			c.drop(*n)
+	for _, p := range there {
+		droppedApart := slices.ContainsFunc(d.Overruled, func(o schemarecord.TableChange) bool {
+			return o.ID == now.Table.ID && o.What == p.What && o.Name == p.Name && !o.Exists()
+		})
+		switch {
+		case findPart(after, p) != nil:
+		case slices.Contains(before, p), d.Whole && droppedApart:
+			c.drop(p)
+		case d.Whole:
+			d.note(is.Name, "%s %s is not in the schema files, and stays because this node has not loaded it from a file; to drop it, apply the files with it, and then without it", p.What, p.Name)
 		}
 	}
 	for _, p := range after {
@@ -121,7 +128,7 @@ func (c *change) checkNew(x schema.Column) {
 // otherOptions refuses a change of the key, the CHECKs or the options of a
 // table.
 func (d *differ) otherOptions(now, is schema.Table) {
-	const do = "create a new table, or remove the table in one schema load and add it back in the next. When the table is added back, rows that satisfy the new definition are restored. The other rows are withheld (kept, but hidden from queries)"
+	do := "create a new table, or " + dropAdvice(is.Name) + ". When the table is added back, rows that satisfy the new definition are restored. The other rows are withheld (kept, but hidden from queries)"
 	switch {
 	case !slices.Equal(now.Checks, is.Checks):
 		d.refuse(schema.RuleCheckChange, is.Name, do, "a CHECK cannot be added, dropped or changed on an existing table, because rows of other nodes might violate it")

@@ -3,6 +3,7 @@ package schemaplan
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -34,6 +35,7 @@ func (d *differ) define(def schemarecord.Definition, steps ...Step) {
 		return
 	}
 	d.next = d.next.With(def)
+	d.plan.Define = slices.DeleteFunc(d.plan.Define, func(o schemarecord.Definition) bool { return o.Table.ID == def.Table.ID })
 	d.plan.Define = append(d.plan.Define, def)
 	d.plan.Steps = append(d.plan.Steps, steps...)
 }
@@ -44,14 +46,21 @@ const (
 	recreateAdvice = "remove it in one schema load and add it back in the next"
 )
 
+// dropAdvice says how to make room for another definition of a table.
+func dropAdvice(table string) string {
+	return fmt.Sprintf("first drop the existing table: replace its CREATE TABLE with DROP TABLE IF EXISTS %s; and run 'firebreak schema apply DIR --node HOST:PORT'", schema.Quote(table))
+}
+
 // table compares one table. was is the table as this node last loaded it, is
 // the one in the files; one of them may be nil.
 func (d *differ) table(was, is *schema.Table) {
 	switch {
+	case is == nil && !slices.Contains(d.Drop, was.Name):
+		d.keep(*was)
 	case is == nil && was.Kind == 0:
 		d.plan.Steps = append(d.plan.Steps, Step{Act: DropLocal, Table: was.Name, SQL: "DROP TABLE " + schema.Quote(was.Name), Local: *was})
 	case is == nil:
-		d.drop(*was)
+		d.drop(*was, DropTable)
 	case is.Kind == record.Ranked:
 		d.refuse(schema.RuleRanked, is.Name, "mark it `owned by COLUMN`, or remove the comment to make it a shared table", "ranked tables are reserved for Firebreak itself")
 	case was == nil && is.Kind == 0:
@@ -60,7 +69,7 @@ func (d *differ) table(was, is *schema.Table) {
 		d.refuse(schema.RuleKindChange, is.Name, "give the new table another name", "its kind cannot change from %s to %s", kindWord(was.Kind), kindWord(is.Kind))
 	case is.Kind == 0:
 		if !slices.Equal(was.Local, is.Local) {
-			d.refuse(schema.RuleLocalChange, is.Name, recreateAdvice+" (its rows are lost), or give it another name", "a local table cannot be changed")
+			d.refuse(schema.RuleLocalChange, is.Name, dropAdvice(is.Name)+" (its rows are lost), or give it another name", "a local table cannot be changed")
 		}
 	default:
 		d.replicated(was, *is)
@@ -74,13 +83,44 @@ func kindWord(k record.Kind) string {
 	return k.String()
 }
 
-// drop drops a table that this node had loaded, if it still exists.
-func (d *differ) drop(was schema.Table) {
-	def, known := d.Now.Matching(was)
+// keep remembers a table whose file is missing, if the table still exists. If the file returns, it
+// is compared as if it had never been away.
+func (d *differ) keep(was schema.Table) {
+	if def, known := d.Now.Matching(was); was.Kind == 0 || known && !def.Dropped {
+		was.NoFile = true
+		d.plan.Kept = append(d.plan.Kept, was)
+	}
+}
+
+// settle ends the conflicts of the tables that the files define or drop, in favour of the
+// definitions that result from the plan.
+func (d *differ) settle() {
+	for _, def := range d.next.All() {
+		name := def.Table.Name
+		if find(d.Files, name) == nil && !slices.Contains(d.Drop, name) {
+			continue
+		}
+		if shown, there := d.next.Named(name); there && shown.Table.ID != def.Table.ID && find(d.Files, name) != nil {
+			d.drop(def.Table, Settle)
+			def, _ = d.next.Matching(def.Table)
+		}
+		for _, c := range d.next.Overruled(d.Overruled) {
+			if c.ID == def.Table.ID {
+				def = def.Confirm(c.Change)
+				d.define(def, Step{Act: Settle, Table: name, Name: c.Name})
+				d.note(name, "%v stays out of effect, because these files say otherwise", c)
+			}
+		}
+	}
+}
+
+// drop drops a table, if it still exists.
+func (d *differ) drop(was schema.Table, act Act) {
+	def, known := d.next.Matching(was)
 	if !known || def.Dropped {
 		return
 	}
-	d.define(def.Drop(), Step{Act: DropTable, Table: was.Name, SQL: "DROP TABLE " + schema.Quote(was.Name)})
+	d.define(def.Drop(), Step{Act: act, Table: was.Name, SQL: "DROP TABLE " + schema.Quote(was.Name)})
 }
 
 // replicated compares a replicated table that the files contain.
@@ -90,7 +130,7 @@ func (d *differ) replicated(was *schema.Table, is schema.Table) {
 	asLoaded := was != nil && !d.Whole && schemarecord.Same(*was, is)
 	switch {
 	case there && (!known || now.Table.ID != last.Table.ID):
-		d.otherTable(was, is, now.Table, asLoaded)
+		d.otherTable(is, now.Table, asLoaded)
 	case there:
 		d.change(was, is, now)
 	case asLoaded || d.First && known:
@@ -99,17 +139,13 @@ func (d *differ) replicated(was *schema.Table, is schema.Table) {
 		d.create(is, last)
 	}
 	if was != nil && was.Identity(0) != is.Identity(0) {
-		d.drop(*was) // another node's table has the name of this one, so drop this one
+		d.drop(*was, Settle) // another node's table has the name of this one, so drop this one
 	}
 }
 
 // otherTable refuses or notes a table whose name another table has.
-func (d *differ) otherTable(was *schema.Table, is, now schema.Table, asLoaded bool) {
-	do := recreateAdvice
-	if was == nil || was.Identity(0) != now.Identity(0) { // files of other nodes have the other table
-		do = fmt.Sprintf("first drop the existing table: replace its CREATE TABLE with DROP TABLE IF EXISTS %s; and run 'firebreak schema apply DIR --node HOST:PORT'", schema.Quote(is.Name))
-	}
-	do += ", or give the new table another name"
+func (d *differ) otherTable(is, now schema.Table, asLoaded bool) {
+	do := dropAdvice(is.Name) + ", or give the new table another name"
 	switch {
 	case asLoaded:
 		d.note(is.Name, "the definition in the schema files is not in effect, because another node defined this table differently: %s; copy that definition into the files, or %s", schemarecord.PartsOf(now)[0].SQL, do)
@@ -129,7 +165,7 @@ func (d *differ) create(is schema.Table, last schemarecord.Definition) {
 }
 
 // checkResult refuses plans after which a name would be used twice, or a
-// dropped column would still be used.
+// dropped column would still be used. It also lists the tables that no file defines.
 func (d *differ) checkResult() {
 	next, known := d.next.Assemble(), map[schemarecord.Part]bool{}
 	for _, x := range d.Now.Assemble().Idle {
@@ -141,6 +177,17 @@ func (d *differ) checkResult() {
 				rule = schema.RuleNameTaken
 			}
 			d.refuse(rule, x.Table, "choose another name", "%s %s: %s", x.What, x.Name, x.Why)
+		}
+	}
+	local := slices.DeleteFunc(slices.Clone(d.plan.Kept), func(t schema.Table) bool { return t.Kind != 0 })
+	for _, t := range slices.Concat(next.Tables, local) {
+		if find(d.Files, t.Name) == nil {
+			word := t.Name
+			if strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" { // quote it for a shell
+				word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+			}
+			drop := "firebreak schema apply DIR --drop " + word + " --node HOST:PORT"
+			d.plan.Missing = append(d.plan.Missing, Note{t.Name, "no schema file defines it, and it stays; to drop it, run: " + drop})
 		}
 	}
 	d.noteRenames()
@@ -162,22 +209,15 @@ func (d *differ) checkResult() {
 	}
 }
 
-// noteRenames adds a note where a dropped and a new table or column look like a
+// noteRenames adds a note where a dropped and a new column look like a
 // rename.
 func (d *differ) noteRenames() {
 	for _, was := range d.plan.Steps {
 		for _, is := range d.plan.Steps {
-			switch {
-			case was.Act == DropColumn && is.Act == AddColumn && was.Table == is.Table:
+			if was.Act == DropColumn && is.Act == AddColumn && was.Table == is.Table {
 				t := schema.Quote(is.Table)
 				d.note(is.Table, "column %s is dropped and %s is added, but the values are not copied; to rename a column, load the files with both columns, run UPDATE %s SET %s = %s, then load them without %s",
 					was.Name, is.Name, t, schema.Quote(is.Name), schema.Quote(was.Name), was.Name)
-			case was.Act == DropTable && is.Act == CreateTable:
-				old, new := find(d.Loaded, was.Table), find(d.Files, is.Table)
-				if old != nil && new != nil && slices.Equal(old.Names(), new.Names()) {
-					d.note(is.Table, "it has the same columns as the dropped table %s but does not get that table's rows; to rename a table, load the files with both tables, run INSERT INTO %s SELECT * FROM %s, then load them without %s",
-						was.Table, schema.Quote(is.Table), schema.Quote(was.Table), was.Table)
-				}
 			}
 		}
 	}

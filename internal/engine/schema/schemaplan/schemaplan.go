@@ -1,8 +1,9 @@
 // Package schemaplan computes what a load of schema files changes: the difference
 // between the files and what this node last loaded, as definitions to write.
 // It ignores schema files that other nodes have loaded. So an old file on one node
-// neither restores nor drops tables of the others. Definitions are compared by
-// their tokens, so another spelling is no change.
+// does not undo the changes of others. Only DROP TABLE drops a table: one that no
+// file defines stays. Definitions are compared by their tokens, so another spelling
+// is no change.
 //
 // Some changes would have to rewrite every row, or could have different results
 // on different nodes. A rule refuses them, whatever the tables contain.
@@ -35,6 +36,7 @@ const (
 	DropIndex    Act = "drop index"
 	CreateLocal  Act = "create local table"
 	DropLocal    Act = "drop local table"
+	Settle       Act = "settle conflict" // confirms the definition in effect against one that was made apart
 )
 
 // AddOf and DropOf return the kind of step that adds or drops a part of a
@@ -61,19 +63,23 @@ func (n Note) String() string { return "table " + n.Table + ": " + n.Text }
 // Load describes the schema files and the state of the node that loads them.
 type Load struct {
 	Files  []schema.Table
-	Loaded []schema.Table    // tables of the files that the node loaded last
+	Loaded []schema.Table    // tables of the files that the node loaded last, and Plan.Kept of that load
 	First  bool              // the node has never loaded files: existing tables stay as they are
-	Whole  bool              // apply the files even where another node has changed or dropped something since
-	Drop   []string          // tables to drop, whoever has created them
+	Whole  bool              // by a command: apply the files even where another node has changed or dropped something since
+	Drop   []string          // tables to drop; without Whole only those in Loaded, because the statement may be old
 	Now    *schemarecord.Set // definitions that the node has received
+
+	Overruled []schemarecord.TableChange // changes that the node has seen, and that Now has overruled
 }
 
 // Plan is the result of comparing files with a node's schema.
 type Plan struct {
-	Steps  []Step
-	Define []schemarecord.Definition // definitions to write, one per changed table
-	Notes  []Note
-	Hash   string // hash of the files and the steps: equal if the same files cause the same changes
+	Steps   []Step
+	Define  []schemarecord.Definition // definitions to write, one per changed table
+	Notes   []Note
+	Kept    []schema.Table // tables of earlier loads that no file defines, and that stay
+	Missing []Note         // one for each of these, and for each other table of the region that no file defines
+	Hash    string         // hash of the files and the steps: equal if the same files cause the same changes
 }
 
 // Make computes the plan for a load. If something is refused, the error joins a
@@ -92,9 +98,12 @@ func Make(l Load) (Plan, error) {
 		}
 	}
 	for _, name := range l.Drop {
-		if now, there := d.next.Named(name); there && find(l.Files, name) == nil {
-			d.drop(now.Table)
+		if now, there := d.next.Named(name); there && l.Whole {
+			d.drop(now.Table, DropTable)
 		}
+	}
+	if l.Whole {
+		d.settle()
 	}
 	if len(d.errs) == 0 {
 		d.checkResult()

@@ -30,10 +30,10 @@ func planned(t *testing.T, was, is string) (schemaplan.Plan, error) {
 			now = now.With(schemarecord.Definition{Number: 1}.WithTable(tab))
 		}
 	}
-	return schemaplan.Make(schemaplan.Load{Files: parseFiles(t, is), Loaded: loaded, Now: now})
+	return schemaplan.Make(schemaplan.Load{Files: parseFiles(t, is), Drop: sqlfile.Drops([]sqlfile.File{{SQL: is}}), Loaded: loaded, Now: now})
 }
 
-// The rules for changes of a schema: see schema.ChangeRules.
+// The rules for changes of a schema.
 func TestChangesAreAllowedOrRefusedByRule(t *testing.T) {
 	const base = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT, n INTEGER NOT NULL DEFAULT 1, g TEXT AS (a) VIRTUAL, CHECK (n > 0)); CREATE INDEX t_a ON t (a);"
 	edit := func(old, new string) string { return strings.Replace(base, old, new, 1) }
@@ -52,7 +52,8 @@ func TestChangesAreAllowedOrRefusedByRule(t *testing.T) {
 		{is: edit(", g TEXT AS (a) VIRTUAL", ""), acts: []schemaplan.Act{schemaplan.DropComputed}},
 		{is: base + "CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY)", acts: []schemaplan.Act{schemaplan.CreateTable}},
 		{is: base + "\n-- firebreak: local\nCREATE TABLE u (id)", acts: []schemaplan.Act{schemaplan.CreateLocal}},
-		{is: "", acts: []schemaplan.Act{schemaplan.DropTable}},
+		{is: ""},
+		{is: "DROP TABLE IF EXISTS t", acts: []schemaplan.Act{schemaplan.DropTable}},
 
 		{is: edit("a TEXT,", "a TEXT, b TEXT NOT NULL,"), rule: schema.RuleNewNotNull},
 		{is: edit("a TEXT,", "a TEXT, b TEXT DEFAULT (datetime('now')),"), rule: schema.RuleNewExpression},

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
@@ -55,7 +56,7 @@ type region struct {
 // load plans a load of files at a node that has loaded was, and applies it.
 func (r *region) load(was, files string) schemaplan.Plan {
 	r.t.Helper()
-	p, err := schemaplan.Make(schemaplan.Load{Files: parseFiles(r.t, files), Loaded: parseFiles(r.t, was), Now: r.now})
+	p, err := schemaplan.Make(schemaplan.Load{Files: parseFiles(r.t, files), Drop: sqlfile.Drops([]sqlfile.File{{SQL: files}}), Loaded: parseFiles(r.t, was), Now: r.now})
 	if err != nil {
 		r.t.Fatalf("%v\nloaded %s\nfiles %s", err, was, files)
 	}
@@ -92,7 +93,7 @@ func TestAnotherSpellingIsNoChange(t *testing.T) {
 		}
 
 		// What is dropped returns with its ids, and so with its values.
-		for _, without := range []string{strings.Replace(spelled, "day TEXT DEFAULT CURRENT_DATE,", "", 1), ""} {
+		for _, without := range []string{strings.Replace(spelled, "day TEXT DEFAULT CURRENT_DATE,", "", 1), "DROP TABLE IF EXISTS t"} {
 			r.load(again(spelled), again(without))
 			if slices.Equal(r.ids(), ids) {
 				t.Fatalf("seed %d: nothing was dropped", seed)

@@ -6,7 +6,8 @@
 // definition for the same table name. Of two definitions of one table, the one
 // with the higher number wins as a whole; if the numbers are equal, the one
 // that was created first. So nodes that have received the same definitions have
-// the same tables, in whatever order the definitions arrived.
+// the same tables, in whatever order the definitions arrived. [Set.Overruled]
+// tells what the losing definition had changed.
 //
 // When a table is dropped, its definition and its rows are kept, and so are the
 // values of dropped columns. The ids of tables and columns are derived from
@@ -61,13 +62,7 @@ func (c Change) Exists() bool { return c.Number%2 == 0 }
 // WithTable returns d with t as its table, which is not dropped. The table keeps
 // its id.
 func (d Definition) WithTable(t schema.Table) Definition {
-	var before []Part
-	if d.Table.ID != 0 {
-		before = PartsOf(d.Table)
-	}
-	if d.Dropped {
-		before = before[1:]
-	}
+	before := d.parts()
 	after := PartsOf(t)
 	for _, p := range before {
 		if !slices.ContainsFunc(after, p.sameName) {
@@ -81,6 +76,17 @@ func (d Definition) WithTable(t schema.Table) Definition {
 	}
 	d.Dropped = false
 	return d.setTable(t)
+}
+
+// parts returns the parts that exist. A dropped table keeps its columns and indexes.
+func (d Definition) parts() []Part {
+	switch {
+	case d.Table.ID == 0:
+		return nil
+	case d.Dropped:
+		return PartsOf(d.Table)[1:]
+	}
+	return PartsOf(d.Table)
 }
 
 // Drop returns d with its table dropped.

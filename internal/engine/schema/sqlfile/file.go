@@ -66,11 +66,6 @@ func ReadDir(dir string) ([]File, error) {
 	return out, errors.Join(errs...)
 }
 
-// Blank reports whether f contains no statement.
-func (f File) Blank() bool {
-	return !slices.ContainsFunc(sqltext.Lex(f.SQL), func(t sqltext.Token) bool { return t.Kind != sqltext.Comment && !t.Is(";") })
-}
-
 // Drops returns the tables that DROP TABLE IF EXISTS statements name, in lower
 // case.
 func Drops(files []File) []string {

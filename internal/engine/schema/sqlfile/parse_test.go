@@ -149,7 +149,7 @@ func TestParsedTableHasTheIdsOfItsDefinition(t *testing.T) {
 	same(t, "tables", a, parse(t, a[0].SQL()))
 }
 
-// The rules of schema.FileRules: each refusal has its line, table and
+// The rules for schema files: each refusal has its line, table and
 // rule, and what to write instead.
 func TestParseRefusesByName(t *testing.T) {
 	for _, c := range []struct {

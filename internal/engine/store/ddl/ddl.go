@@ -41,6 +41,10 @@ type Database interface {
 	// Loaded returns the tables of the schema files that this node loaded last, and whether it has
 	// loaded any.
 	Loaded() (tables []schema.Table, any bool, err error)
+	// Overruled returns what SaveOverruled has saved last.
+	Overruled() ([]schemarecord.TableChange, error)
+	// SaveOverruled saves changes for this node only.
+	SaveOverruled([]schemarecord.TableChange) error
 	// Define writes definitions in one transaction. With the last ones of a load come its files,
 	// which it saves for Loaded, and whose local tables it creates and drops; else files is nil.
 	Define(ctx context.Context, all []schemarecord.Definition, who string, files *Files) error
@@ -85,6 +89,7 @@ type Schema struct {
 	want       schemarecord.Schema                // the tables that result from all definitions
 	read       map[string]schemarecord.Definition // the definitions that were read last: see rowName
 	idle       []Idle                             // definitions that cannot take effect
+	overruled  []schemarecord.TableChange         // changes that this node has had, and that a definition made apart has undone
 	hides      map[record.TableID]bool            // tables that were dropped; their records are kept
 	newUnknown bool                               // a record of another unknown table was withheld
 	unknown    map[record.TableID]bool            // tables of which records are withheld because the file does not have them
@@ -142,13 +147,25 @@ func (k *Schema) Refresh() error {
 	if err != nil {
 		return err
 	}
+	if k.hides == nil { // the first call
+		if k.overruled, err = k.db.Overruled(); err != nil {
+			return err
+		}
+	}
 	k.dirty, k.newUnknown, k.asleep = false, true, false // there may be new steps
-	before := k.set.Hash()
+	k.unpublished = true
+	before := k.set
 	k.set = (&schemarecord.Set{}).With(all...)
 	k.want = k.set.Assemble()
 	k.idle = idle(k.want, loaded, k.set)
-	if k.set.Hash() == before && k.hides != nil {
+	if k.set.Hash() == before.Hash() && k.hides != nil {
 		return nil
+	}
+	if now := k.set.Overruled(slices.Concat(k.overruled, before.History())); !slices.Equal(now, k.overruled) {
+		k.overruled = now
+		if err := k.db.SaveOverruled(now); err != nil {
+			k.cfg.Logger.Warn("cannot save the conflicts of the schema: a restart would forget them", "conflicts", now, "err", err)
+		}
 	}
 	k.hides = map[record.TableID]bool{}
 	for _, h := range k.want.Hidden {
@@ -176,6 +193,7 @@ func idle(want schemarecord.Schema, loaded []schema.Table, now *schemarecord.Set
 	for _, x := range want.Idle {
 		add(Idle{string(x.What), x.Table, x.Name, x.Why})
 	}
+	loaded = slices.DeleteFunc(loaded, func(t schema.Table) bool { return t.NoFile })
 	p, err := schemaplan.Make(schemaplan.Load{Files: loaded, Loaded: loaded, Now: now})
 	if err != nil { // the rules for files may have changed since
 		add(Idle{What: "files", Why: err.Error()})

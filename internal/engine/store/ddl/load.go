@@ -27,12 +27,14 @@ var ErrSchemaRests = errors.New("the schema cannot be changed while another vers
 // Load describes a load of schema files.
 type Load struct {
 	Tables []schema.Table // tables of all files
-	Drop   []string       // tables to drop, whoever has created them
+	Drop   []string       // tables that the files drop: see [schemaplan.Load]
 	Whole  bool           // create all tables of the files, even those that another node has dropped
 	Add    bool           // only add to the region's tables: ignore the last load, and do not replace it
 	Who    string         // who loads the files, for the history
 	Hash   string         // of the plan to carry out; empty for any plan
-	May    func() error   // returns an error if the schema must not change now; nil means that it may
+
+	// May returns an error if the definitions of a plan must not be written now; nil means that they may.
+	May func([]schemarecord.Definition) error
 }
 
 // Plan lists the changes of a load, and their cost on this node.
@@ -65,7 +67,8 @@ func (k *Schema) planSchema(ctx context.Context, l Load) (out Plan, err error) {
 			return nil
 		}
 		loaded, any, err := k.db.Loaded()
-		load.Now, load.Loaded, load.First = k.set, loaded, !any && !l.Whole
+		load.Now, load.Overruled, load.First = k.set, k.overruled, !any && !l.Whole
+		load.Loaded = slices.DeleteFunc(loaded, k.droppedBySQL)
 		return err
 	})
 	if err == nil {
@@ -73,6 +76,12 @@ func (k *Schema) planSchema(ctx context.Context, l Load) (out Plan, err error) {
 	}
 	if err == nil {
 		err = errors.Join(checkDefinitions(out.Define), k.db.Locked(func() error { return k.checkNames(out.Plan) }))
+	}
+	if err == nil && l.May != nil && len(out.Define) > 0 {
+		err = l.May(out.Define)
+	}
+	if !l.Add {
+		out.Notes = append(out.Notes, out.Missing...)
 	}
 	if err == nil {
 		out.Notes = append(out.Notes, warnings(out.Plan, l.Tables)...)
@@ -82,6 +91,15 @@ func (k *Schema) planSchema(ctx context.Context, l Load) (out Plan, err error) {
 		})
 	}
 	return out, err
+}
+
+// droppedBySQL reports whether a user has dropped a local table after its file was removed.
+func (k *Schema) droppedBySQL(t schema.Table) bool {
+	if !t.NoFile || t.Kind != 0 {
+		return false
+	}
+	columns, err := dbfile.Columns(k.db.Conn(), t.Name)
+	return err == nil && len(columns) == 0
 }
 
 // warnings returns notes about new columns whose type does not mean what one might expect.
@@ -149,10 +167,6 @@ func (k *Schema) defined(name string) bool {
 	})
 }
 
-// ErrTextLost refuses a load that would drop tables because a schema file is empty or missing,
-// probably by mistake.
-var ErrTextLost = errors.New("these tables were not dropped")
-
 // HasLoadedSchema reports whether this node has ever loaded schema files.
 func (k *Schema) HasLoadedSchema(ctx context.Context) (has bool, err error) {
 	err = k.db.Locked(func() (err error) {
@@ -160,44 +174,6 @@ func (k *Schema) HasLoadedSchema(ctx context.Context) (has bool, err error) {
 		return err
 	})
 	return has, err
-}
-
-// LoadedBeside returns the tables that this node loaded last time and that the files no longer
-// have. A load would drop them. If files seem to be lost, it also returns [ErrTextLost].
-func (k *Schema) LoadedBeside(ctx context.Context, files []sqlfile.File, tables []schema.Table) (gone []schema.Table, err error) {
-	err = k.db.Locked(func() (err error) {
-		gone, _, err = k.db.Loaded()
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	gone = slices.DeleteFunc(gone, func(t schema.Table) bool {
-		return slices.ContainsFunc(tables, func(f schema.Table) bool { return f.Name == t.Name })
-	})
-	return gone, checkLost(files, gone)
-}
-
-// checkLost returns ErrTextLost if tables would be dropped because a file is empty or missing.
-// Tables that a file drops explicitly do not count.
-func checkLost(files []sqlfile.File, gone []schema.Table) error {
-	why, meant := "", sqlfile.Drops(files)
-	if i := slices.IndexFunc(files, sqlfile.File.Blank); i >= 0 {
-		why = files[i].Name + " contains no statement"
-	} else if len(files) == 0 {
-		why = "no schema file name ends in .sql"
-	}
-	var names []string
-	for _, t := range gone {
-		if !slices.Contains(meant, t.Name) {
-			names = append(names, t.Name)
-		}
-	}
-	if why == "" || len(names) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%s, and some tables are no longer in any file (%s): %w; to drop them, add a statement like this to a schema file for each: DROP TABLE IF EXISTS %s;",
-		why, strings.Join(names, ", "), ErrTextLost, schema.Quote(names[0]))
 }
 
 // maxReplans is how often a load makes a new plan if the schema changes meanwhile, as when several
@@ -230,15 +206,11 @@ func (k *Schema) loadPlanned(ctx context.Context, l Load) (Plan, error) {
 	case l.Hash != "" && l.Hash != p.Hash:
 		return p, ErrSchemaMoved
 	case len(l.Who) > 200:
-		return p, errors.New("the author name (who) of the schema change is over the limit of 200 bytes")
-	case l.May != nil && len(p.Define) > 0:
-		if err := l.May(); err != nil {
-			return p, err
-		}
+		return p, &schema.Refusal{Rule: schema.RuleLimit, Why: "the author name (who) of the schema change is over the limit of 200 bytes"}
 	}
 	var files *Files
 	if !l.Add {
-		files = &Files{p.Plan, l.Tables}
+		files = &Files{p.Plan, slices.Concat(l.Tables, p.Kept)}
 	}
 	err = k.db.Define(ctx, p.Define, l.Who, files)
 	if errors.Is(err, store.ErrOvertaken) {
@@ -299,10 +271,5 @@ func LintFiles(files []sqlfile.File) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range files {
-		if f.Blank() {
-			warnings = append(warnings, f.Name+" contains no statement: as long as it is empty, tables that are missing from the schema files are not dropped")
-		}
-	}
-	return append(warnings, sqlfile.Warnings(tables)...), nil
+	return sqlfile.Warnings(tables), nil
 }

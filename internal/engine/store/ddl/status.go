@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
@@ -31,6 +32,9 @@ type Status struct {
 	Idle     []Idle         // parts of the schema that cannot take effect
 	Hidden   []string       // internal names of dropped tables whose records are kept
 	Withheld int64          // records of unknown tables
+
+	// Conflicts names, by table, what is not in effect because a definition that was made apart has won.
+	Conflicts map[string][]string
 }
 
 // Pending is a step that is still to be done.
@@ -79,13 +83,44 @@ func (k *Schema) SchemaStatus(ctx context.Context) (Status, error) {
 	return s, err
 }
 
+// OwnedRows counts the rows that a node owns in users' tables, as in "2 in volumes, 1 in leases". It
+// returns "" if there are none.
+func (k *Schema) OwnedRows(ctx context.Context, owner record.Node) (string, error) {
+	var counts []string
+	err := k.db.Read(ctx, func(c *dbfile.Conn) error {
+		for _, t := range k.db.Tables().All {
+			if !t.User || t.Hidden || t.Kind != record.Owned {
+				continue
+			}
+			ofOwner := schema.Quote(t.Key[0].Name) + " = " + schema.Literal(record.Of(string(owner)))
+			n, err := dbfile.Number(c, "SELECT count(*) FROM "+schema.Quote(t.Name)+" WHERE "+ofOwner)
+			if err != nil {
+				return fmt.Errorf("count the rows of %s in %s: %w", owner, t.Name, err)
+			}
+			if n > 0 {
+				counts = append(counts, fmt.Sprintf("%d in %s", n, t.Name))
+			}
+		}
+		return nil
+	})
+	return strings.Join(counts, ", "), err
+}
+
 // Published returns the status that was published last; nil before the first.
 func (k *Schema) Published() *Status { return k.status.Load() }
 
 // publishStatus sets the status that SchemaStatus returns.
 func (k *Schema) publishStatus() {
 	received := k.set.Hash()
-	s := Status{Received: hex.EncodeToString(received[:8]), Idle: slices.Clone(k.idle)}
+	s := Status{Received: hex.EncodeToString(received[:8]), Idle: slices.Clone(k.idle), Conflicts: map[string][]string{}}
+	for _, c := range k.overruled {
+		s.Conflicts[c.Table] = append(s.Conflicts[c.Table], c.String())
+	}
+	for _, x := range k.want.Idle {
+		if x.Taken && x.What == schemarecord.Table {
+			s.Conflicts[x.Table] = append(s.Conflicts[x.Table], "a table of that name with another kind or key, and its rows")
+		}
+	}
 	for _, t := range k.db.Tables().All {
 		switch {
 		case t.Hidden:
@@ -165,14 +200,8 @@ func (k *Schema) Settled() (bool, error) {
 	return settled, err
 }
 
-// Change is the last change of a part of a table.
-type Change struct {
-	schemarecord.Change
-	Table string
-}
-
 // SchemaHistory returns the last change of each part of the schema, the latest first.
-func (k *Schema) SchemaHistory(context.Context) (out []Change, err error) {
+func (k *Schema) SchemaHistory(context.Context) (out []schemarecord.TableChange, err error) {
 	if !k.cfg.On {
 		return nil, ErrNoDefinitions
 	}
@@ -185,15 +214,7 @@ func (k *Schema) SchemaHistory(context.Context) (out []Change, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the schema history: %w", err)
 	}
-	for _, d := range set.All() {
-		parts := schemarecord.PartsOf(d.Table)
-		for _, c := range d.Changes {
-			if i := slices.IndexFunc(parts, func(p schemarecord.Part) bool { return p.What == c.What && p.Name == c.Name }); i >= 0 && c.Exists() {
-				c.SQL = parts[i].SQL
-			}
-			out = append(out, Change{c, d.Table.Name})
-		}
-	}
-	slices.SortStableFunc(out, func(a, b Change) int { return cmp.Compare(b.At, a.At) })
+	out = set.History()
+	slices.SortStableFunc(out, func(a, b schemarecord.TableChange) int { return cmp.Compare(b.At, a.At) })
 	return out, nil
 }

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -88,4 +89,22 @@ func (x *tx) loaded(f *ddl.Files) error {
 	}
 	x.db.Schema.Changed() // the files may differ from the definitions
 	return writeTables(x.c, keptLoaded, f.Tables)
+}
+
+// keptOverruled is the name under which overruled changes are saved in _fb_local_schema.
+const keptOverruled = "overruled"
+
+// Overruled implements [ddl.Database].
+func (k *catalogue) Overruled() (all []schemarecord.TableChange, err error) {
+	r, err := k.Conn().Row(sqlKept, keptOverruled)
+	if err == nil && r != nil {
+		err = json.Unmarshal([]byte(r[0].Data), &all)
+	}
+	return all, err
+}
+
+// SaveOverruled implements [ddl.Database].
+func (k *catalogue) SaveOverruled(all []schemarecord.TableChange) error {
+	data, _ := json.Marshal(all) // strings and integers cannot fail
+	return k.Conn().Exec(sqlKeep, keptOverruled, data)
 }

@@ -40,6 +40,7 @@ func (h *schemaHistory) sql(n record.Node) string {
 	for _, name := range []string{"t1", "t2", "t3"} {
 		cols, there := h.files[n][name]
 		if !there {
+			b.WriteString("DROP TABLE IF EXISTS " + name + ";\n")
 			continue
 		}
 		if name == "t3" {
@@ -225,7 +226,7 @@ func keepValues(t *testing.T, seed uint64) {
 			rnd.Shuffle(len(columns), func(i, j int) { columns[i], columns[j] = columns[j], columns[i] })
 			was := files[n]
 			if files[n] = file(slices.Clone(columns[:rnd.IntN(len(columns)+1)])); rnd.IntN(6) == 0 {
-				files[n] = ""
+				files[n] = "DROP TABLE IF EXISTS t"
 			}
 			if err := r.tryLoad(n, files[n]); err != nil {
 				t.Logf("%s keeps its files: %v", n, err) // another node has made a column otherwise

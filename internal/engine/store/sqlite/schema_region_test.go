@@ -71,7 +71,7 @@ func (r *region) tryLoad(n record.Node, files string) error {
 	if err != nil {
 		return err
 	}
-	_, err = r.nodes[n].LoadSchema(r.tb.Context(), ddl.Load{Tables: ts, Who: "test"})
+	_, err = r.nodes[n].LoadSchema(r.tb.Context(), ddl.Load{Tables: ts, Drop: sqlfile.Drops([]sqlfile.File{{SQL: files}}), Who: "test"})
 	return err
 }
 
@@ -160,7 +160,7 @@ func TestStatementsSeeTheSchemaOfNow(t *testing.T) {
 	if out := insert(3); len(out[0].Columns) != 3 || out[0].Result[0][2].Data != "new" {
 		t.Errorf("%v, %v", out[0].Columns, out[0].Result)
 	}
-	r.load("w1", "CREATE TABLE other (id INTEGER NOT NULL PRIMARY KEY)")
+	r.load("w1", "DROP TABLE IF EXISTS t")
 	r.settle()
 	if _, _, err := execute(r.nodes["w1"], t, sql); err == nil {
 		t.Error("wrote a table that is dropped")
@@ -200,7 +200,7 @@ func TestFilesThatWereLoadedAreNoChangeWhoeverWon(t *testing.T) {
 		if err != nil || len(st.Idle) != 1 || strings.Contains(st.Idle[0].Why, `owned by "worker"`) != (sql == owned) || !strings.Contains(st.Idle[0].Why, `CREATE TABLE "leases"`) {
 			t.Errorf("%s: idle %+v, %v: want the SQL, with who owns the rows", n, st.Idle, err)
 		}
-		r.load(n, strings.Replace(sql, "leases", "other", 1))
+		r.load(n, strings.Replace(sql, "leases", "other", 1)+"DROP TABLE IF EXISTS leases")
 		r.load(n, files[map[record.Node]record.Node{"w1": "w2", "w2": "w1"}[n]])
 	}
 	if notes != 1 {

@@ -53,30 +53,31 @@ func TestLocalTableOfFilesIsOfThisNodeAlone(t *testing.T) {
 	if ref, ok := errors.AsType[*schema.Refusal](r.tryLoad("w1", strings.Replace(local, "run INTEGER", "run TEXT", 1))); !ok || ref.Rule != schema.RuleLocalChange {
 		t.Errorf("a changed local table: %v", ref)
 	}
-	r.load("w1", "")
+	r.load("w1", "DROP TABLE IF EXISTS seen")
 	r.all("SELECT count(*) FROM sqlite_schema WHERE name LIKE 'seen%'", "[[0]]")
 }
 
-// A new name is a new thing: the plan says so, and how to take the values along.
+// A new name is a new column: the plan says so, and how to take the values along.
 func TestPlanTellsHowToRename(t *testing.T) {
 	const disks = "CREATE TABLE disks (id TEXT NOT NULL PRIMARY KEY, title TEXT)"
-	for was, both := range map[string]string{"title": disks[:len(disks)-1] + ", label TEXT)", "disks": disks + ";" + strings.Replace(disks, "disks", "volumes", 1)} {
-		is := strings.Replace(disks, was, map[string]string{"title": "label", "disks": "volumes"}[was], 1)
-		r := newRegion(t, "w1")
-		r.load("w1", disks)
-		r.exec("w1", "INSERT INTO disks VALUES ('a', 'first')")
-		p, err := r.nodes["w1"].PlanSchema(t.Context(), ddl.Load{Tables: parse(t, is)})
-		if err != nil || len(p.Notes) != 1 {
-			t.Fatalf("%s: %v, %v", is, p.Notes, err)
-		}
-		_, do, _ := strings.Cut(p.Notes[0].Text, "load the files with both "+map[string]string{"title": "columns", "disks": "tables"}[was]+", run ")
-		sql, _, ok := strings.Cut(do, ", then load them without "+was)
-		if !ok {
-			t.Fatal(p.Notes)
-		}
-		r.load("w1", both)
-		r.exec("w1", sql)
-		r.load("w1", is)
-		r.all("SELECT * FROM "+r.nodes["w1"].Tables()[0].Name, `[["a" "first"]]`)
+	is := strings.Replace(disks, "title", "label", 1)
+	r := newRegion(t, "w1")
+	r.load("w1", disks)
+	r.exec("w1", "INSERT INTO disks VALUES ('a', 'first')")
+	p, err := r.nodes["w1"].PlanSchema(t.Context(), ddl.Load{Tables: parse(t, is)})
+	if err != nil || len(p.Notes) != 1 {
+		t.Fatalf("%v, %v", p.Notes, err)
 	}
+	_, do, _ := strings.Cut(p.Notes[0].Text, "load the files with both columns, run ")
+	sql, _, ok := strings.Cut(do, ", then load them without title")
+	if !ok {
+		t.Fatal(p.Notes)
+	}
+	r.load("w1", strings.Replace(disks, "title", "title TEXT, label", 1))
+	r.exec("w1", sql)
+	r.load("w1", is)
+	r.all("SELECT * FROM disks", `[["a" "first"]]`)
+
+	r.load("w1", strings.Replace(is, "disks", "volumes", 1)) // a renamed table stays beside the new one
+	r.all("SELECT * FROM disks", `[["a" "first"]]`)
 }

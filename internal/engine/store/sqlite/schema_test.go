@@ -22,6 +22,8 @@ const shop = `
 	CREATE TABLE mine (node TEXT NOT NULL, id TEXT NOT NULL, v INTEGER NOT NULL, PRIMARY KEY (node, id));
 	CREATE INDEX items_d ON items (d);`
 
+const dropShop = "DROP TABLE IF EXISTS items; DROP TABLE IF EXISTS mine"
+
 func TestSchemaLoadedAtOneNodeIsInEffectAtAll(t *testing.T) {
 	r := newRegion(t, "w1", "w2", "w3")
 	r.load("w1", shop)
@@ -91,9 +93,9 @@ func TestChangeOfSchemaReplicatesNoRecord(t *testing.T) {
 		strings.Replace(shop, ", d TEXT", ", d TEXT, e TEXT, f INTEGER NOT NULL DEFAULT 5", 1),
 		strings.Replace(shop, ", d TEXT", ", d TEXT, e TEXT, f INTEGER NOT NULL DEFAULT 5, g TEXT AS (d || f)", 1),
 		strings.Replace(shop, "CREATE INDEX items_d ON items (d)", "", 1),
-		"CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, d TEXT)",
+		"CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, d TEXT); DROP TABLE IF EXISTS mine",
 		"CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, d TEXT); CREATE INDEX items_d2 ON items (d, id) WHERE d IS NOT NULL",
-		"",
+		dropShop,
 	} {
 		r.load("w1", files)
 		r.heal()
@@ -206,14 +208,14 @@ func TestOldFileOfAnotherNodeBringsNothingBack(t *testing.T) {
 	r.load("w1", shop)
 	r.heal()
 	r.load("w2", shop)
-	r.load("w1", "CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, d TEXT)")
+	r.load("w1", "CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, d TEXT); DROP TABLE IF EXISTS mine")
 	r.heal()
 	r.load("w2", shop)
 	r.heal()
 	r.all("SELECT name FROM pragma_table_info('items')", `[["id"] ["d"]]`)
 	r.all("SELECT count(*) FROM sqlite_schema WHERE name = 'mine'", "[[0]]")
 	// Left out and put in again, it comes back.
-	r.load("w2", "CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, d TEXT)")
+	r.load("w2", "CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, d TEXT); DROP TABLE IF EXISTS mine")
 	r.load("w2", shop)
 	r.heal()
 	r.all("SELECT count(*) FROM sqlite_schema WHERE name = 'mine'", "[[1]]")
@@ -289,7 +291,7 @@ func TestFirstFilesOfANodeChangeNoTableOfItsRegion(t *testing.T) {
 	r := newRegion(t, "w1", "w2")
 	const old, more = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, c TEXT)", "; CREATE TABLE more (id TEXT NOT NULL PRIMARY KEY)"
 	r.load("w1", old+"; CREATE TABLE gone (id TEXT NOT NULL PRIMARY KEY)")
-	r.load("w1", old)
+	r.load("w1", old+"; DROP TABLE IF EXISTS gone")
 	r.heal()
 	r.load("w2", "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, c TEXT, d TEXT); CREATE TABLE gone (id TEXT NOT NULL PRIMARY KEY)"+more)
 	r.heal()
@@ -327,7 +329,7 @@ func TestTableThatComesBackHasItsRowsAgain(t *testing.T) {
 	r := newRegion(t, "w1", "w2")
 	r.load("w1", shop)
 	r.exec("w1", "INSERT INTO items VALUES ('k', 'x', 'y')")
-	r.load("w1", "")
+	r.load("w1", dropShop)
 	r.heal()
 	r.equal()
 	if got := withheld(t, r.nodes["w2"]); len(got) != 0 {
@@ -545,7 +547,7 @@ func TestDescriptionIsOfTheSchemaOfNow(t *testing.T) {
 	for range 64 {
 		query(t, db, items.SQL)
 	}
-	r.load("w1", "")
+	r.load("w1", dropShop)
 	for range 64 {
 		if d, err := db.Describe(t.Context(), items); err == nil || !strings.Contains(err.Error(), "no such table: items") {
 			t.Fatalf("a table that is gone has columns %v, %v", d.Columns, err)

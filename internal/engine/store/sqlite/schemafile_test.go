@@ -1,15 +1,12 @@
 package sqlite_test
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 )
 
@@ -48,47 +45,6 @@ func TestCorrosionSchemaFilesLoadAsSharedTables(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// A text that is lost drops no table; one that is there can.
-func TestFileWithoutStatementDropsNothing(t *testing.T) {
-	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Definitions: true})
-	beside := func(sql ...string) (names []string, err error) {
-		var files []sqlfile.File
-		for _, s := range sql {
-			files = append(files, sqlfile.File{Name: "a.sql", SQL: s})
-		}
-		tables, err := sqlfile.Parse(files)
-		if err != nil {
-			t.Fatal(err)
-		}
-		gone, err := db.LoadedBeside(t.Context(), files, tables)
-		for _, g := range gone {
-			names = append(names, g.Name)
-		}
-		return names, err
-	}
-	const leases, more = "CREATE TABLE leases (id TEXT NOT NULL PRIMARY KEY)", "CREATE TABLE more (id TEXT NOT NULL PRIMARY KEY)"
-	if _, err := db.LoadSchema(t.Context(), ddl.Load{Tables: parse(t, leases+";"+more)}); err != nil {
-		t.Fatal(err)
-	}
-	for _, sql := range [][]string{nil, {""}, {"-- leases of addresses"}, {more, " ;\n"}, {more, "/* " + leases}} {
-		_, err := beside(sql...)
-		if !errors.Is(err, ddl.ErrTextLost) || !strings.Contains(err.Error(), "leases") {
-			t.Errorf("files %q: %v", sql, err)
-			continue
-		}
-		_, drop, _ := strings.Cut(err.Error(), "to a schema file for each: ")
-		if _, err := beside(append(sql, drop)...); err != nil && strings.Contains(err.Error(), "leases") {
-			t.Errorf("files %q with %q: %v", sql, drop, err)
-		}
-	}
-	if names, err := beside(more); err != nil || len(names) != 1 {
-		t.Errorf("a file that is gone: %v, %v", names, err)
-	}
-	if names, err := beside(leases+";"+more, "-- nothing yet"); err != nil || len(names) != 0 {
-		t.Errorf("an empty file beside: %v, %v", names, err)
 	}
 }
 

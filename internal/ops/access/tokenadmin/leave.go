@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -20,7 +21,7 @@ import (
 // LeaveConfig configures Leave.
 type LeaveConfig struct {
 	Force       bool          // also take out the last gateway of a region, the last router or the last global node; with AllowShrink, a node whose region is gone
-	AllowShrink bool          // also take out a worker that has machines
+	AllowShrink bool          // also take out a worker that has machines, or rows in users' tables
 	Wait        time.Duration // for the machines of a drained worker to move; zero does not wait
 
 	Note  func(format string, args ...any)           // reports progress; required
@@ -136,9 +137,12 @@ func (l leaver) check(ctx context.Context) (machines int, err error) {
 	if err != nil || l.Role != identity.Node || l.leavesWithoutRegion() {
 		return 0, err
 	}
-	machines, err = l.countMachines(ctx)
+	machines, rows, err := l.count(ctx)
 	switch {
-	case err != nil || machines == 0 || l.cfg.AllowShrink:
+	case err != nil || l.cfg.AllowShrink:
+	case rows != "":
+		err = adminport.OwnsRows(l.path, machines, rows)
+	case machines == 0:
 	case !l.process.Answers:
 		err = fmt.Errorf("%s does not answer, and its region still lists %d machines on it: "+
 			"move them with 'firebreak machine takeover' on other workers, or add --allow-shrink to remove them too", l.path, machines)
@@ -203,7 +207,7 @@ func (l leaver) strandedTokens(ctx context.Context) (ids []string) {
 func (l leaver) awaitMoves(ctx context.Context, waited *time.Duration) (err error) {
 	machines := l.machines
 	if machines > 0 && *waited > 0 {
-		if machines, err = l.countMachines(ctx); err != nil {
+		if machines, _, err = l.count(ctx); err != nil {
 			return err
 		}
 	}
@@ -215,7 +219,7 @@ func (l leaver) awaitMoves(ctx context.Context, waited *time.Duration) (err erro
 			return err
 		}
 		told = machines
-		if machines, err = l.countMachines(ctx); err != nil {
+		if machines, _, err = l.count(ctx); err != nil {
 			return err
 		}
 	}
@@ -254,24 +258,30 @@ func (l leaver) setDraining(ctx context.Context, draining bool) error {
 	})
 }
 
-// countMachines asks the worker's region. It returns zero if the worker is its only node, and gone.
-func (l leaver) countMachines(ctx context.Context) (count int, _ error) {
+// count asks the worker's region for its machines, and its rows in users' tables. It returns none if
+// the worker is its only node, and gone.
+func (l leaver) count(ctx context.Context) (machines int, rows string, _ error) {
 	nodes := l.peers(client.Region)
 	if len(nodes) == 0 && !l.process.Answers {
-		return 0, nil
+		return 0, "", nil
 	} else if len(nodes) == 0 {
 		nodes = []client.Endpoint{{Address: l.process.Address}}
 	}
 	err := l.ask(ctx, client.Region, nodes, func(ctx context.Context, conn *client.Conn) error {
 		all, err := machineadmin.DependingOn(ctx, conn.Region(), l.Name, l.leaving...)
-		count = len(all)
+		if err != nil {
+			return err
+		}
+		machines = len(all)
+		s, err := conn.Region().SchemaStatus(ctx, &regionpb.SchemaStatusRequest{Owner: l.Name})
+		rows = s.GetOwnedRows()
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("%w\nanother node of region %s must be running to remove %s. If all hosts of the region are permanently gone, add --allow-shrink --force",
+		return 0, "", fmt.Errorf("%w\nanother node of region %s must be running to remove %s. If all hosts of the region are permanently gone, add --allow-shrink --force",
 			err, l.Region, l.path)
 	}
-	return count, nil
+	return machines, rows, nil
 }
 
 // ask calls the first of some processes that answers, within the timeout.

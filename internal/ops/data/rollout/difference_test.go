@@ -26,10 +26,9 @@ func TestSchemaStatusSaysOnceATableWhatDiffers(t *testing.T) {
 	first, second := node("iad", "w1", "b", more, disks), node("iad", "w2", "b", more, disks)
 	first.Idle, second.Idle = []Idle{idle}, []Idle{idle}
 	got := differences([]NodeStatus{first, second, late, node("iad", "w4", "a", flags, disks)})
-	behind := ": not every node has received all definitions; if this persists, 'firebreak status' says why a node is behind"
 	want := []Difference{
-		{"iad", "disks", []string{"w3"}, "is missing there" + behind},
-		{"iad", "flags", []string{"w3", "w4"}, "add column why failed, and is retried automatically: disk full; has different columns or options there" + behind},
+		{"iad", "", []string{"w3", "w4"}, "has received other definitions than w1; if this persists, 'firebreak status' says why a node is behind"},
+		{"iad", "flags", []string{"w3"}, "add column why failed, and is retried automatically: disk full"},
 		{"iad", "leases", []string{"w1", "w2"}, idle.Why},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -3,13 +3,17 @@ package rollout
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -41,32 +45,54 @@ func (s Step) PauseText() string {
 	return "about " + (time.Duration(s.PauseUS) * time.Microsecond).Round(time.Millisecond).String()
 }
 
-// Preview returns what the files in dir would change on the client's one region node.
-func Preview(ctx context.Context, c *client.Client, dir string) (plan Plan, err error) {
-	files, err := readFiles(dir)
+// Files names the schema files of a command.
+type Files struct {
+	Dir  string   // directory with the *.sql files
+	Drop []string // tables to drop, besides those that the files drop
+}
+
+// Preview returns what files would change on the client's one region node.
+func Preview(ctx context.Context, c *client.Client, f Files) (plan Plan, err error) {
+	files, err := f.read()
 	if err != nil {
 		return plan, err
 	}
 	err = c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
-		answer, err := conn.Region().PlanSchema(ctx, &regionpb.PlanSchemaRequest{Files: files})
+		plan, err = askPlan(ctx, conn, files)
+		return usageIfRefused(err)
+	})
+	return plan, err
+}
+
+// Apply loads files on the client's one region node, and does not wait for its peers. If
+// hash is set, the node refuses a plan with another hash. The history names who.
+func Apply(ctx context.Context, c *client.Client, f Files, hash, who string) (plan Plan, err error) {
+	files, err := f.read()
+	if err != nil {
+		return plan, err
+	}
+	err = c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
+		if _, err := askPlan(ctx, conn, files); err != nil {
+			return usageIfRefused(err)
+		}
+		answer, err := conn.Region().ApplySchema(ctx, &regionpb.ApplySchemaRequest{Files: filesProto(files), Hash: hash, Who: who})
 		plan = planOf(answer.GetPlan())
 		return usageIfRefused(err)
 	})
 	return plan, err
 }
 
-// Apply loads the files in dir on the client's one region node, and does not wait for its peers. If
-// hash is set, the node refuses a plan with another hash. The history names who.
-func Apply(ctx context.Context, c *client.Client, dir, hash, who string) (plan Plan, err error) {
-	files, err := readFiles(dir)
-	if err != nil {
-		return plan, err
+// askPlan asks a node for its plan. It refuses one that drops a table unasked.
+func askPlan(ctx context.Context, conn *client.Conn, files []sqlfile.File) (Plan, error) {
+	answer, err := conn.Region().PlanSchema(ctx, &regionpb.PlanSchemaRequest{Files: filesProto(files)})
+	plan := planOf(answer.GetPlan())
+	for _, s := range plan.Steps {
+		drops := s.Act == string(schemaplan.DropTable) || s.Act == string(schemaplan.DropLocal)
+		if drops && !slices.Contains(sqlfile.Drops(files), s.Table) {
+			return plan, exit.Usagef("no schema file defines table %s, and this node would drop it: "+
+				"add its file, upgrade the node, or add --drop %s", s.Table, fleet.ShellWord(s.Table))
+		}
 	}
-	err = c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
-		answer, err := conn.Region().ApplySchema(ctx, &regionpb.ApplySchemaRequest{Files: files, Hash: hash, Who: who})
-		plan = planOf(answer.GetPlan())
-		return usageIfRefused(err)
-	})
 	return plan, err
 }
 
@@ -85,17 +111,23 @@ func stepsOf(in []*regionpb.SchemaStep) []Step {
 	return out
 }
 
-// readFiles reads the schema files of a directory.
-func readFiles(dir string) ([]*regionpb.SchemaFile, error) {
-	files, err := sqlfile.ReadDir(dir)
+// read returns the files of the directory, and one with a statement for each table to drop.
+func (f Files) read() ([]sqlfile.File, error) {
+	files, err := sqlfile.ReadDir(f.Dir)
 	if err != nil {
 		return nil, exit.With(exit.Usage, err)
 	}
-	out := make([]*regionpb.SchemaFile, len(files))
-	for i, f := range files {
-		out[i] = &regionpb.SchemaFile{Name: f.Name, Sql: f.SQL}
+	for _, table := range f.Drop {
+		files = append(files, sqlfile.File{Name: "--drop", SQL: "DROP TABLE IF EXISTS " + schema.Quote(table)})
 	}
-	return out, nil
+	return files, nil
+}
+
+func filesProto(files []sqlfile.File) (out []*regionpb.SchemaFile) {
+	for _, f := range files {
+		out = append(out, &regionpb.SchemaFile{Name: f.Name, Sql: f.SQL})
+	}
+	return out
 }
 
 // usageIfRefused adds the exit code for wrong usage if the server has refused

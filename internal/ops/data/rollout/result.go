@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
@@ -76,6 +77,9 @@ func (r *Region) Advice() string {
 func (r *rollout) addNextCommands() {
 	again := fmt.Sprintf("firebreak schema apply %s --regions %s --soak %s",
 		r.Dir, strings.Join(r.Regions, ","), shortDuration(r.Soak))
+	for _, table := range r.Drop {
+		again += " --drop " + fleet.ShellWord(table)
+	}
 	for _, g := range r.regions {
 		if g.State == Stopped {
 			g.Next = append(g.Next, again)

@@ -18,13 +18,14 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // Config describes a rollout. All fields are required.
 type Config struct {
-	Dir     string        // directory with the *.sql files
+	Files
 	Who     string        // name for the history
 	Regions []string      // in the order of loading
 	Soak    time.Duration // how long a region must stay healthy before the next one begins
@@ -37,14 +38,14 @@ type Config struct {
 type rollout struct {
 	Config
 	client  *client.Client
-	files   []*regionpb.SchemaFile
+	files   []sqlfile.File
 	regions []*Region // in the order of Config.Regions
 }
 
 // Run loads the files region by region. It returns an error if the rollout could not begin. If it
 // has stopped later, see Result.Err.
 func Run(ctx context.Context, c *client.Client, cfg Config) (Result, error) {
-	files, err := readFiles(cfg.Dir)
+	files, err := cfg.read()
 	if err != nil {
 		return Result{}, err
 	}
@@ -124,8 +125,11 @@ func (r *rollout) plan(ctx context.Context, g *Region) error {
 	}
 	gateways := seen.gateways()
 	err = askRegion(ctx, r.client, r.client.Timeout(), gateways, func(ctx context.Context, conn *client.Conn) error {
-		answer, err := conn.Region().PlanSchema(ctx, &regionpb.PlanSchemaRequest{Files: r.files})
-		g.node, g.hash, g.Steps = conn.At, answer.GetPlan().GetHash(), stepsOf(answer.GetPlan().GetSteps())
+		plan, err := askPlan(ctx, conn, r.files)
+		g.node, g.hash, g.Steps = conn.At, plan.Hash, plan.Steps
+		for _, note := range plan.Notes {
+			r.Note("%s: %s", g.Region, note)
+		}
 		return err
 	})
 	if err == nil && len(g.Steps) == 0 {
@@ -178,7 +182,7 @@ func (r *rollout) apply(ctx context.Context, g *Region) error {
 	g.loaded = true // set before the request: if it is refused, reverting it changes nothing
 	planner := []client.Endpoint{g.node}
 	return askRegion(ctx, r.client, effectLimit, planner, func(ctx context.Context, conn *client.Conn) error {
-		_, err := conn.Region().ApplySchema(ctx, &regionpb.ApplySchemaRequest{Files: r.files, Hash: g.hash, Who: r.Who})
+		_, err := conn.Region().ApplySchema(ctx, &regionpb.ApplySchemaRequest{Files: filesProto(r.files), Hash: g.hash, Who: r.Who})
 		return err
 	})
 }

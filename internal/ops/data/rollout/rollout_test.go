@@ -105,7 +105,7 @@ func (f *fixture) pause(ctx context.Context, d time.Duration) error {
 func (f *fixture) run(dir string, soak time.Duration, regions ...string) (rollout.Result, error) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
-	cfg := rollout.Config{Dir: dir, Who: "me", Regions: regions, Soak: soak, Pause: f.pause, Note: f.t.Logf}
+	cfg := rollout.Config{Files: rollout.Files{Dir: dir}, Who: "me", Regions: regions, Soak: soak, Pause: f.pause, Note: f.t.Logf}
 	result, err := rollout.Run(ctx, f.client, cfg)
 	return result, cmp.Or(err, result.Err())
 }
@@ -176,7 +176,7 @@ func TestRolloutGoesRegionByRegionAndOnWhereItStopped(t *testing.T) {
 
 func TestRolloutChangesNothingWhereRegionsDiffer(t *testing.T) {
 	f := newRealRegions(t, "iad", "fra")
-	if _, err := rollout.Apply(t.Context(), f.node("fra"), f.files(flagsTable), "", "me"); err != nil {
+	if _, err := rollout.Apply(t.Context(), f.node("fra"), rollout.Files{Dir: f.files(flagsTable)}, "", "me"); err != nil {
 		t.Fatal(err)
 	}
 	_, err := f.run(f.files(withColumn), time.Minute, "iad", "fra")

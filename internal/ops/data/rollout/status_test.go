@@ -44,3 +44,27 @@ func TestSchemaStatusIsPartialWithoutEveryNode(t *testing.T) {
 		})
 	}
 }
+
+// olderNode plans to drop a table that no file defines.
+type olderNode struct{ watchedRegion }
+
+func (*olderNode) PlanSchema(context.Context, *regionpb.PlanSchemaRequest) (*regionpb.PlanSchemaResponse, error) {
+	return &regionpb.PlanSchemaResponse{Plan: &regionpb.SchemaPlan{Steps: []*regionpb.SchemaStep{{Act: "drop local table", Table: "cache"}}}}, nil
+}
+
+func TestNodeThatWouldDropUnaskedGetsNoFiles(t *testing.T) {
+	f := newFixture(t)
+	node := &olderNode{}
+	f.gateways["iad"] = f.fleet.Serve(identity.ID{Role: identity.Gateway, Region: "iad", Name: "a"}, func(s grpc.ServiceRegistrar) {
+		regionpb.RegisterRegionServiceServer(s, node)
+	})
+	files := rollout.Files{Dir: f.files(flagsTable)}
+	_, err := rollout.Apply(t.Context(), f.node("iad"), files, "", "me")
+	if exit.Code(err) != exit.Usage || !strings.Contains(err.Error(), "--drop cache") || node.loads != 0 {
+		t.Errorf("%v, after %d loads", err, node.loads)
+	}
+	files.Drop = []string{"cache"}
+	if _, err := rollout.Apply(t.Context(), f.node("iad"), files, "", "me"); err != nil || node.loads != 1 {
+		t.Errorf("with --drop: %v, after %d loads", err, node.loads)
+	}
+}

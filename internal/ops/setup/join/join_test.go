@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -62,6 +63,12 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 		h.path("region.sock"))
 	_, err = h.leave(join.LeaveConfig{})
 	wantError(t, err, "1 machines", "--allow-shrink")
+	volumes := filepath.Join(t.TempDir(), "volumes.sql")
+	must(t, os.WriteFile(volumes, []byte("-- firebreak: owned by worker\nCREATE TABLE volumes (worker TEXT NOT NULL PRIMARY KEY);"), 0o600))
+	operator(t, "schema", "apply", volumes, "--socket", h.path("region.sock"))
+	operator(t, "exec", "INSERT INTO volumes VALUES ('h2')", "--socket", h.path("region.sock"))
+	_, err = h.leave(join.LeaveConfig{Wait: time.Minute})
+	wantError(t, err, "1 machines", "(1 in volumes)", "--allow-shrink")
 	if diff := cmp.Diff(before, h.state()); diff != "" {
 		t.Fatalf("repeated and refused commands have changed the host:\n%s", diff)
 	}

@@ -25,7 +25,7 @@ type LeaveConfig struct {
 
 	Force       bool          // also leave as the last gateway, router or global node, or if nobody answers
 	CopyOf      string        // this host is a copy of the host with this name, even if nothing shows that
-	AllowShrink bool          // also leave with machines
+	AllowShrink bool          // also leave with machines, or rows in users' tables
 	Wait        time.Duration // for the machines of the drained worker to move; zero does not wait
 
 	Note func(text string) // gets progress; required

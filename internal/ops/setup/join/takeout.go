@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/workeradmin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
@@ -95,10 +96,11 @@ func (l *leaver) local() *client.Client {
 	return nil
 }
 
-// checkMachines finds the node's peers, and returns an error if its machines may not go with it.
+// checkMachines finds the node's peers, and returns an error if its machines or rows may not go with it.
 func (l *leaver) checkMachines(ctx context.Context) error {
 	known, own := knownTo(l.file), renewal.AddressesOf(l.file).GetGrpc()
 	var gateways []string
+	var rows string
 	machines := 0
 	look := func(ctx context.Context, conn *client.Conn) error {
 		s, err := conn.Region().Status(ctx, &regionv1.StatusRequest{})
@@ -110,6 +112,11 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 				gateways = append(gateways, m.GetGateway())
 			}
 		}
+		tables, err := conn.Region().SchemaStatus(ctx, &regionv1.SchemaStatusRequest{Owner: l.out.Name})
+		if err != nil {
+			return err
+		}
+		rows = tables.GetOwnedRows()
 		all, err := machineadmin.DependingOn(ctx, conn.Region(), l.out.Name)
 		machines = len(all)
 		return err
@@ -128,6 +135,9 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 		_ = l.askFirst(ctx, append([]string{installation.OwnGRPC(l.file)}, l.peers...), look) // the eviction checks again
 	}
 	l.out.Machines = uint64(machines)
+	if rows != "" && !l.AllowShrink {
+		return adminport.OwnsRows(l.path(), machines, rows)
+	}
 	if machines == 0 || l.AllowShrink || l.Wait > 0 && c != nil {
 		return nil
 	}

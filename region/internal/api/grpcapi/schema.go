@@ -4,15 +4,17 @@ import (
 	"context"
 	"errors"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
 )
 
 // PlanSchema implements the service.
 func (s *Server) PlanSchema(ctx context.Context, req *regionv1.PlanSchemaRequest) (*regionv1.PlanSchemaResponse, error) {
-	load, err := s.parseFiles(ctx, req.GetFiles())
+	load, err := parseFiles(req.GetFiles())
 	if err != nil {
 		return nil, grpcError(err)
 	}
@@ -25,12 +27,9 @@ func (s *Server) PlanSchema(ctx context.Context, req *regionv1.PlanSchemaRequest
 
 // ApplySchema implements the service.
 func (s *Server) ApplySchema(ctx context.Context, req *regionv1.ApplySchemaRequest) (*regionv1.ApplySchemaResponse, error) {
-	load, err := s.parseFiles(ctx, req.GetFiles())
+	load, err := parseFiles(req.GetFiles())
 	if err != nil {
 		return nil, grpcError(err)
-	}
-	if len(req.GetWho()) > maxWho {
-		return nil, grpcError(invalid("the field 'who' has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
 	}
 	load.Who, load.Hash = req.GetWho(), req.GetHash()
 	p, err := s.Schemas.LoadSchema(ctx, load)
@@ -51,9 +50,6 @@ func (s *Server) AddSchema(ctx context.Context, req *regionv1.AddSchemaRequest) 
 			return nil, grpcError(invalid("table %s is local: define it in the node's schema files", t.Name))
 		}
 	}
-	if len(req.GetWho()) > maxWho {
-		return nil, grpcError(invalid("the field 'who' has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
-	}
 	p, err := s.Schemas.LoadSchema(ctx, ddl.Load{Tables: tables, Add: true, Who: req.GetWho()})
 	if err != nil {
 		return nil, grpcError(schemaError(err))
@@ -69,27 +65,21 @@ func filesFromProto(files []*regionv1.SchemaFile) []sqlfile.File {
 	return out
 }
 
-// maxWho limits the text that names who applies a schema, in bytes.
-const maxWho = 200
-
-// parseFiles parses files that contain the whole schema of this node. Tables that the
+// parseFiles parses files that a command applies. Tables that the
 // files drop are dropped even if other nodes have loaded them.
-func (s *Server) parseFiles(ctx context.Context, files []*regionv1.SchemaFile) (ddl.Load, error) {
+func parseFiles(files []*regionv1.SchemaFile) (ddl.Load, error) {
 	in := filesFromProto(files)
 	tables, err := sqlfile.Parse(in)
 	if err != nil {
 		return ddl.Load{}, &invalidError{err}
 	}
-	if _, err = s.Schemas.LoadedBeside(ctx, in, tables); errors.Is(err, ddl.ErrTextLost) {
-		err = &invalidError{err}
-	}
-	return ddl.Load{Tables: tables, Drop: sqlfile.Drops(in), Whole: true}, err
+	return ddl.Load{Tables: tables, Drop: sqlfile.Drops(in), Whole: true}, nil
 }
 
 // schemaError marks a refusal of the schema as an invalid request. Other errors stay as
 // they are.
 func schemaError(err error) error {
-	if _, ok := errors.AsType[*schema.Refusal](err); ok {
+	if _, ok := errors.AsType[*schema.Refusal](err); ok || errors.Is(err, schemafile.ErrTablesWouldEnd) {
 		return &invalidError{err}
 	}
 	return err
@@ -111,7 +101,7 @@ func planProto(p ddl.Plan) *regionv1.SchemaPlan {
 }
 
 // SchemaStatus implements the service.
-func (s *Server) SchemaStatus(ctx context.Context, _ *regionv1.SchemaStatusRequest) (*regionv1.SchemaStatusResponse, error) {
+func (s *Server) SchemaStatus(ctx context.Context, req *regionv1.SchemaStatusRequest) (*regionv1.SchemaStatusResponse, error) {
 	st, err := s.Schemas.SchemaStatus(ctx)
 	if err != nil {
 		return nil, grpcError(err)
@@ -119,6 +109,11 @@ func (s *Server) SchemaStatus(ctx context.Context, _ *regionv1.SchemaStatusReque
 	out := &regionv1.SchemaStatusResponse{
 		Region: string(s.Reader.Region), Node: string(s.Worker), Received: st.Received, Effect: st.Effect, Hidden: st.Hidden,
 		Withheld: uint64(st.Withheld), Refused: s.Schemas.SchemaRefused(),
+	}
+	if owner := req.GetOwner(); owner != "" {
+		if out.OwnedRows, err = s.Schemas.OwnedRows(ctx, record.Node(owner)); err != nil {
+			return nil, grpcError(err)
+		}
 	}
 	for _, t := range st.Tables {
 		out.Tables = append(out.Tables, t.SQL())

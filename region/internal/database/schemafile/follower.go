@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,22 +26,17 @@ import (
 const (
 	schemaInterval      = time.Second      // between two checks of the schema files
 	schemaRetryInterval = 10 * time.Second // between two attempts to load files that were refused for a temporary reason
-
-	// A table that is no longer in the files is dropped only after the files have been
-	// unchanged for dropAfter. Files that are being copied or fetched are missing or
-	// incomplete for a while, and dropping a table deletes its rows.
-	dropAfter = 5 * time.Second
 )
 
-// loadFunc loads all schema files into the database, or none. With `keep`, tables that
-// were loaded before and are in no file stay, and loadFunc returns their names.
-type loadFunc func(ctx context.Context, files []sqlfile.File, keep bool) (kept []string, err error)
+// loadFunc loads all schema files into the database, or none.
+type loadFunc func(ctx context.Context, files []sqlfile.File) error
 
 // Config configures a Follower. All fields except Dir are required.
 type Config struct {
 	Dir      string // directory of the files; empty means that there is none
 	Self     fleet.Worker
 	Seedless bool // no seeds are configured, so the node has no region to wait for
+	Saved    bool // checkpoints go to a storage that outlives this host
 	DB       *sqlite.DB
 	// OtherVersions returns the peers that run another protocol version. Open may call it.
 	OtherVersions func() []record.Node
@@ -66,13 +62,11 @@ type Follower struct {
 
 // schemaFiles is the result of the last check of the directory.
 type schemaFiles struct {
-	files      []sqlfile.File
-	refusal    string    // why the files are not loaded; empty if they are
-	remedy     string    // the end of the first line of refusal that says what to do; alarms leave it out
-	mayPass    bool      // the refusal may end without a change of the files
-	since      time.Time // when these files were first seen
-	tried      time.Time // when they were last loaded or refused
-	keptTables []string  // tables that are in no file and not dropped yet
+	files   []sqlfile.File
+	refusal string    // why the files are not loaded; empty if they are
+	remedy  string    // the end of the first line of refusal that says what to do; alarms leave it out
+	mayPass bool      // the refusal may end without a change of the files
+	tried   time.Time // when they were last loaded or refused
 }
 
 // errPending is the reason why a node that is new in its region is not ready.
@@ -122,10 +116,11 @@ func newFollower(cfg Config) *Follower {
 
 // loadAtStart loads the files at the start. If they are refused, a node that has loaded files
 // before starts with its current schema. Any other node fails to start, because every
-// query would fail with "no such table".
+// query would fail with "no such table", unless the files are not at fault.
 func (f *Follower) loadAtStart(ctx context.Context, before bool) error {
 	_, err := f.reload(ctx, false)
-	if err != nil && before {
+	goesOn := before || errors.Is(err, ErrTablesWouldEnd)
+	if err != nil && goesOn {
 		f.cfg.Logger.Error("cannot load the schema files: the schema is unchanged", "err", err)
 		return nil
 	}
@@ -133,8 +128,7 @@ func (f *Follower) loadAtStart(ctx context.Context, before bool) error {
 }
 
 // reload reads the files and loads them if they have changed. It retries refused files
-// if `asked` is set, or after schemaRetryInterval if the reason may pass. It drops
-// tables that are in no file after dropAfter, or at once if `asked` is set.
+// if `asked` is set, or after schemaRetryInterval if the reason may pass.
 func (f *Follower) reload(ctx context.Context, asked bool) (loaded bool, err error) {
 	files, err := sqlfile.ReadDir(f.cfg.Dir)
 	if err != nil {
@@ -142,40 +136,25 @@ func (f *Follower) reload(ctx context.Context, asked bool) (loaded bool, err err
 		return false, fmt.Errorf("schema %s: %w", f.cfg.Dir, err)
 	}
 	now, last := time.Now(), f.last.Load()
-	next := &schemaFiles{files: files, since: now, tried: now}
+	next := &schemaFiles{files: files, tried: now}
 	if last != nil && slices.Equal(last.files, files) {
-		next.since = last.since
-		drop := len(last.keptTables) > 0 && (asked || now.Sub(last.since) >= dropAfter)
 		retry := last.refusal != "" && (asked || last.mayPass && now.Sub(last.tried) >= schemaRetryInterval)
-		if !drop && !retry {
+		if !retry {
 			return false, nil
 		}
 	}
-	next.keptTables, err = f.load(ctx, files, !asked && now.Sub(next.since) < dropAfter)
-	if len(next.keptTables) > 0 {
-		f.cfg.Logger.Warn("tables were removed from the schema files, and will be dropped", "tables", next.keptTables, "in", dropAfter)
-	}
+	err = f.load(ctx, files)
 	if err != nil {
-		next.refusal, next.mayPass = err.Error(), !isPermanent(err)
+		next.refusal, next.mayPass = err.Error(), true
 		if rule, ok := errors.AsType[*schema.Refusal](err); ok {
 			next.remedy = rule.Remedy
+			next.mayPass = false
 		}
 		err = fmt.Errorf("schema %s: %w", f.cfg.Dir, err)
 	}
 	f.last.Store(next)
 	return err == nil, err
 }
-
-// isPermanent reports whether files that were refused with err stay refused until they
-// change.
-func isPermanent(err error) bool {
-	return errors.As(err, new(*schema.Refusal)) || errors.As(err, new(parseError))
-}
-
-// parseError wraps errors of files that cannot be parsed as a schema.
-type parseError struct{ error }
-
-func (e parseError) Unwrap() error { return e.error }
 
 // Run checks the files every schemaInterval and on request. Refused files leave the
 // schema unchanged; status shows the reason.
@@ -250,11 +229,17 @@ func (f *Follower) Refused() string {
 	return ""
 }
 
-// Alarms returns an alarm with the first reason why the files are not loaded.
+// Alarms returns an alarm with the first reason why the files are not loaded, and one for each table
+// with definitions that were made apart.
 func (f *Follower) Alarms() (out alarm.Findings) {
 	if first, _, _ := strings.Cut(f.Refused(), "\n"); first != "" {
 		detail := strings.TrimSuffix(first, ": "+f.last.Load().remedy)
 		out.Raise(alarm.SchemaNotLoaded, alarm.Args{"dir": f.cfg.Dir, "detail": detail})
+	}
+	if s := f.cfg.DB.Published(); s != nil {
+		for _, table := range slices.Sorted(maps.Keys(s.Conflicts)) {
+			out.Raise(alarm.SchemaConflict, alarm.Args{"table": table, "lost": alarm.Abbreviate(s.Conflicts[table])})
+		}
 	}
 	return out
 }

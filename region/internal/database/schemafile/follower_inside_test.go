@@ -25,8 +25,6 @@ type follower struct {
 	mu    sync.Mutex // fake time orders the goroutines, but the race detector does not know that
 	why   error
 	loads int
-	kept  []string // tables that are in no file
-	gone  bool     // these tables were dropped
 	log   strings.Builder
 }
 
@@ -37,28 +35,11 @@ func (f *follower) Write(p []byte) (int, error) {
 	return f.log.Write(p)
 }
 
-func (f *follower) load(_ context.Context, _ []sqlfile.File, keep bool) ([]string, error) {
+func (f *follower) load(context.Context, []sqlfile.File) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.loads++
-	if !keep {
-		f.gone = len(f.kept) > 0
-		return nil, f.why
-	}
-	return f.kept, f.why
-}
-
-// lack removes these tables from the files. The follower keeps them for now.
-func (f *follower) lack(tables ...string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.kept, f.gone = tables, false
-}
-
-func (f *follower) dropped() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.gone
+	return f.why
 }
 
 // refuse sets the error of further loads; nil lets them succeed.
@@ -133,7 +114,8 @@ func TestSchemaKeptOutByAFullDiskIsTriedAgain(t *testing.T) {
 }
 
 func TestSchemaAgainstARuleIsTriedWhenItChangesOrSomebodyAsks(t *testing.T) {
-	for name, why := range map[string]error{"rule": &schema.Refusal{Rule: schema.RuleNameTaken}, "text": parseError{errors.New("line 2")}} {
+	_, text := sqlfile.ParseSQL("CREATE TABLE b (")
+	for name, why := range map[string]error{"rule": &schema.Refusal{Rule: schema.RuleNameTaken}, "text": text} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := follow(t)
@@ -157,45 +139,6 @@ func TestSchemaAgainstARuleIsTriedWhenItChangesOrSomebodyAsks(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Files that are being copied are missing or incomplete for a while. A table is dropped
-// once the files have been unchanged for 5 s. An empty directory drops nothing.
-func TestTableIsDroppedOnceItsFileHasBeenAwayForAWhile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := follow(t)
-		for i := range 10 { // a slow copy
-			f.lack("b")
-			f.write(t, strings.Repeat("-- still on its way\n", i+1))
-			time.Sleep(dropAfter - schemaInterval)
-			synctest.Wait()
-			if f.dropped() {
-				t.Fatal("a table was dropped while its file was being written")
-			}
-		}
-		f.lack()
-		f.write(t, "CREATE TABLE b (id TEXT NOT NULL PRIMARY KEY)")
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if loads := f.loaded(); f.dropped() || f.Refused() != "" || loads > 12 {
-			t.Errorf("after %d loads: dropped %v, refused %q", loads, f.dropped(), f.Refused())
-		}
-		f.lack("b")
-		f.refuse(&schema.Refusal{Rule: schema.RuleNameTaken}) // refused because of a kept table
-		f.write(t, "CREATE TABLE c (id TEXT NOT NULL PRIMARY KEY)")
-		time.Sleep(2 * schemaInterval)
-		f.refuse(nil)
-		time.Sleep(dropAfter)
-		synctest.Wait()
-		if !f.dropped() || f.Refused() != "" || !strings.Contains(f.said(), "tables=[b]") {
-			t.Errorf("a table that left the files: dropped %v, refused %q\n%s", f.dropped(), f.Refused(), f.said())
-		}
-		f.lack("c")
-		f.write(t, "")
-		if loaded, err := f.ReloadNow(t.Context()); !loaded || err != nil || !f.dropped() {
-			t.Errorf("asked for: loaded %v, %v, dropped %v", loaded, err, f.dropped())
-		}
-	})
 }
 
 // Unreadable files are not taken for a schema without tables.

@@ -2,43 +2,51 @@ package schemafile
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
 // loadIntoDB is the loadFunc for the configured database.
-func (f *Follower) loadIntoDB(ctx context.Context, files []sqlfile.File, keep bool) (kept []string, err error) {
+func (f *Follower) loadIntoDB(ctx context.Context, files []sqlfile.File) error {
 	tables, err := sqlfile.Parse(files)
 	if err != nil {
-		return nil, parseError{err}
-	}
-	gone, err := f.cfg.DB.LoadedBeside(ctx, files, tables)
-	if err != nil {
-		return nil, err
-	}
-	if keep {
-		for _, t := range gone {
-			kept, tables = append(kept, t.Name), append(tables, t)
-		}
+		return err
 	}
 	p, err := f.cfg.DB.LoadSchema(ctx, ddl.Load{
-		Tables: tables, Who: "files of " + string(f.cfg.Self), May: f.checkOneVersion,
+		Tables: tables, Drop: sqlfile.Drops(files), Who: "files of " + string(f.cfg.Self), May: f.mayDefine,
 	})
 	for _, note := range p.Notes {
 		f.cfg.Logger.Warn("loaded the schema files with a warning", "dir", f.cfg.Dir, "note", note)
 	}
-	return kept, err
+	return err
 }
 
-// checkOneVersion refuses schema changes while nodes of another protocol version run,
-// because those nodes would not receive them.
-func (f *Follower) checkOneVersion() error {
+// ErrTablesWouldEnd refuses a new table in a region that has nowhere to keep its rows.
+var ErrTablesWouldEnd = errors.New("its rows would end with the last host, because the region has only short-lived hosts, " +
+	"and this one writes no checkpoints beyond its own disk: join one permanent host, " +
+	"or let the hosts join with --checkpoints s3://BUCKET/PREFIX")
+
+// mayDefine refuses schema changes while nodes of another protocol version run, because those nodes
+// would not receive them. It also refuses new tables that no disk would keep.
+func (f *Follower) mayDefine(all []schemarecord.Definition) error {
 	if others := f.cfg.OtherVersions(); len(others) > 0 {
 		return fmt.Errorf("%w runs on %q: upgrade them first (docs/guides/upgrade.md)", ddl.ErrSchemaRests, others)
+	}
+	lasts := f.cfg.Saved || !fleet.IsShortLived(f.cfg.Self)
+	for node, at := range f.cfg.DB.Received().Nodes {
+		permanent := !fleet.IsShortLived(node) && !at.Evicted()
+		lasts = lasts || permanent
+	}
+	if i := slices.IndexFunc(all, func(d schemarecord.Definition) bool { return d.Number == 1 }); i >= 0 && !lasts {
+		return fmt.Errorf("new table %s: %w", all[i].Table.Name, ErrTablesWouldEnd)
 	}
 	return nil
 }
@@ -58,13 +66,14 @@ func (d Database) SchemaRefused() string { return d.follower.Refused() }
 
 // PlanSchema plans a change.
 func (d Database) PlanSchema(ctx context.Context, l ddl.Load) (ddl.Plan, error) {
+	l.May = d.follower.mayDefine
 	p, err := d.DB.PlanSchema(ctx, l)
 	return d.addNote(p), err
 }
 
-// LoadSchema makes a change, unless nodes of another protocol version run.
+// LoadSchema makes a change.
 func (d Database) LoadSchema(ctx context.Context, l ddl.Load) (ddl.Plan, error) {
-	l.May = d.follower.checkOneVersion
+	l.May = d.follower.mayDefine
 	p, err := d.DB.LoadSchema(ctx, l)
 	return d.addNote(p), err
 }

@@ -29,7 +29,9 @@ func newLease() *lease { return &lease{ip: loopback.Host()} }
 func TestNewHostsServeAtOnceAndEndOnlyTheMachinesWhosePortsTheyTake(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
+	w.joinFlags = []string{"--checkpoints", filepath.Join(w.Dir, "checkpoints")}
 	a, b := w.bootPairWithTable()
+	w.joinFlags = nil // later hosts do not know these checkpoints
 	a.deploy("report", 8010)
 	w.startEdge()
 	w.awaitAnswer("report", a)
