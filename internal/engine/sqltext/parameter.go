@@ -1,13 +1,17 @@
 package sqltext
 
-import "strconv"
+import (
+	"iter"
+	"slices"
+	"strconv"
+)
 
 // Parameters returns the names of a statement's parameters, indexed by their
 // number minus 1. Names include their prefix, as in SQLite. A plain question
 // mark has an empty name.
 func Parameters(sql string) []string {
 	var names []string
-	EachParameter(Lex(sql), func(_ Token, number int, name string) {
+	eachParameter(Tokens(sql), func(_ Token, number int, name string) {
 		for len(names) < number {
 			names = append(names, "")
 		}
@@ -24,8 +28,12 @@ const maxParameter = 32766
 // EachParameter calls fn for every use of a parameter with its number, which
 // starts at 1, and its name.
 func EachParameter(tokens []Token, fn func(at Token, number int, name string)) {
+	eachParameter(slices.Values(tokens), fn)
+}
+
+func eachParameter(tokens iter.Seq[Token], fn func(at Token, number int, name string)) {
 	last, known := 0, map[string]int{}
-	for _, t := range tokens {
+	for t := range tokens {
 		if t.Kind != Parameter {
 			continue
 		}

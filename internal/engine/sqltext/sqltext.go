@@ -5,6 +5,8 @@ package sqltext
 import (
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -14,6 +16,12 @@ type Kind int
 
 // MaxStatement is the limit of Single for one statement, in bytes.
 const MaxStatement = 1 << 20
+
+// MaxTokens limits a statement too, because parsers take hundreds of bytes for each token.
+const MaxTokens = 200_000
+
+// ErrTokens refuses a statement with more than MaxTokens.
+var ErrTokens = fmt.Errorf("the SQL is over the limit of %d words, values and signs: send the rows in several statements", MaxTokens)
 
 // ErrEmpty says that a text contains no statement.
 var ErrEmpty = errors.New("statement is empty")
@@ -77,18 +85,23 @@ func closing(quote byte) string {
 }
 
 // Lex splits SQL into tokens. An unclosed quote or comment extends to the end.
-func Lex(sql string) []Token {
-	var out []Token
-	for i := 0; i < len(sql); {
-		if strings.IndexByte(" \t\n\r\f", sql[i]) >= 0 {
-			i++
-			continue
+func Lex(sql string) []Token { return slices.Collect(Tokens(sql)) }
+
+// Tokens is Lex without the slice, which takes up to forty times the memory of the text.
+func Tokens(sql string) iter.Seq[Token] {
+	return func(yield func(Token) bool) {
+		for i := 0; i < len(sql); {
+			if strings.IndexByte(" \t\n\r\f", sql[i]) >= 0 {
+				i++
+				continue
+			}
+			t := At(sql, i)
+			if !yield(t) {
+				return
+			}
+			i = t.End
 		}
-		t := At(sql, i)
-		out = append(out, t)
-		i = t.End
 	}
-	return out
 }
 
 func lexOne(sql string, i int) Token {
@@ -206,8 +219,12 @@ func Single(sql string) (stmt, keyword string, err error) {
 	}
 	end := len(sql)
 	var ended, trigger bool
-	for _, t := range Lex(sql) {
+	count := 0
+	for t := range Tokens(sql) {
+		count++
 		switch {
+		case count > MaxTokens:
+			return "", "", ErrTokens
 		case t.Kind == Comment:
 		case t.Is(";"):
 			if keyword == "" {

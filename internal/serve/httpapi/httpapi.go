@@ -29,17 +29,20 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 )
 
 const (
-	maxBody = 64 << 20         // limit for a request's body, in bytes
-	stall   = 30 * time.Second // how long a client may leave data unread before it is cut off
+	maxBody   = 8 << 20          // limit for a request's body, in bytes
+	maxValues = 300_000          // in a body
+	maxLevels = 8                // of lists and objects; no request has more that are decoded
+	stall     = 30 * time.Second // how long a client may leave data unread before it is cut off
 )
 
 // Config configures an API.
 type Config struct {
 	Title   string        // title of the OpenAPI document
-	MaxBody int64         // limit for a request's body, in bytes; zero means 64 MiB
+	MaxBody int64         // limit for a request's body, in bytes; zero means 8 MiB
 	Stall   time.Duration // how long a client may leave data unread before it is cut off; zero means 30 s
 	Logger  *slog.Logger  // nil discards
 }
@@ -141,9 +144,12 @@ func (a *API) Body(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	case errors.Is(err, httpd.ErrBodies):
 		return nil, status.Error(codes.Unavailable, err.Error())
 	case errors.As(err, &large):
-		return nil, Refusal(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is over the limit of %d bytes", a.cfg.MaxBody))
+		return nil, Refusal(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is over the limit of %d bytes: split the request", a.cfg.MaxBody))
 	case err != nil:
 		return nil, status.Errorf(codes.InvalidArgument, "read the body: %v", err)
+	}
+	if err := jsonvalue.CheckCount(raw, maxLevels, maxValues); err != nil {
+		return nil, Refusal(http.StatusRequestEntityTooLarge, err.Error())
 	}
 	return bytes.TrimPrefix(raw, []byte("\ufeff")), nil // byte order mark of files that Windows saved
 }

@@ -1,9 +1,9 @@
 package httpapi
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 
 	"google.golang.org/grpc/codes"
@@ -42,21 +42,9 @@ func Columns(names []string) []byte {
 	return b
 }
 
-// decodeStrictly decodes JSON and refuses unknown fields, so that a misspelt field is
-// not ignored.
-func decodeStrictly(raw []byte, into any) error {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	d.DisallowUnknownFields()
-	err := d.Decode(into)
-	if err == nil && len(bytes.TrimSpace(raw[d.InputOffset():])) > 0 {
-		err = errors.New("unexpected data after the JSON value")
-	}
-	return err
-}
-
-// Decode reads the body of an SQL request.
+// Decode reads the body of an SQL request. It refuses unknown fields, so that a misspelt one is not ignored.
 func Decode(raw []byte, into any) error {
-	err := cmp.Or(decodeStrictly(raw, into), jsonvalue.CheckUnicode(raw))
+	err := cmp.Or(jsonv2.Unmarshal(raw, into, json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true)), jsonvalue.CheckUnicode(raw))
 	var shape *json.UnmarshalTypeError
 	switch {
 	case errors.As(err, &shape):

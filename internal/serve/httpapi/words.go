@@ -2,9 +2,12 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -21,104 +24,87 @@ func unmarshal(raw []byte, m proto.Message) error {
 	if err == nil {
 		return nil
 	}
-	var any json.RawMessage
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(raw, &any)); ok {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(raw, &struct{}{})); ok {
 		return fmt.Errorf("%w at byte %d", syntax, syntax.Offset)
 	}
-	var p plainJSON
-	mapped := p.message(raw, m.ProtoReflect().Descriptor())
+	p := plainJSON{in: raw, out: make([]byte, 0, len(raw))}
+	p.decoder = jsontext.NewDecoder(bytes.NewBuffer(raw), json.DefaultOptionsV1())
+	if p.decoder.PeekKind() == '{' {
+		p.message(m.ProtoReflect().Descriptor())
+	}
 	if p.wrong != nil {
 		return p.wrong
 	}
-	return protojson.Unmarshal(mapped, m)
+	return protojson.Unmarshal(append(p.out, raw[p.copied:]...), m)
 }
 
-// plainJSON converts such JSON to protobuf's mapping. It leaves unknown fields
-// and values as they are.
+// plainJSON converts such JSON to protobuf's mapping. It leaves values of a wrong type as they are.
+// The input is valid, so its decoder cannot fail.
 type plainJSON struct {
-	wrong error // the first unknown field or value
+	decoder *jsontext.Decoder
+	in, out []byte
+	copied  int   // bytes of in that out stands for
+	wrong   error // the first unknown field or value
 }
 
-func (p *plainJSON) message(raw json.RawMessage, m protoreflect.MessageDescriptor) json.RawMessage {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return raw
+// within calls next for each member of the object or list that comes next.
+func (p *plainJSON) within(end jsontext.Kind, next func()) {
+	_, _ = p.decoder.ReadToken()
+	for p.wrong == nil && p.decoder.PeekKind() != end {
+		next()
 	}
-	out := []byte{'{'}
-	for d.More() {
-		t, err := d.Token()
-		name, ok := t.(string)
-		var v json.RawMessage
-		if err != nil || !ok || d.Decode(&v) != nil {
-			return raw
-		}
-		f := m.Fields().ByJSONName(name)
-		if f == nil {
-			f = m.Fields().ByTextName(name)
-		}
-		if f == nil {
-			p.refuse("%s has no field %q: it accepts %s", m.Name(), name, fieldsOf(m))
-			return raw
-		}
-		if len(out) > 1 {
-			out = append(out, ',')
-		}
-		out = append(append(out, quote(name)...), ':')
-		out = append(out, p.field(v, f)...)
-	}
-	return append(out, '}')
+	_, _ = p.decoder.ReadToken()
 }
 
-func (p *plainJSON) field(v json.RawMessage, f protoreflect.FieldDescriptor) json.RawMessage {
-	if f.IsMap() || !f.IsList() || v[0] != '[' {
-		return p.single(v, f)
-	}
-	var items []json.RawMessage
-	if json.Unmarshal(v, &items) != nil {
-		return v
-	}
-	out := []byte{'['}
-	for i, item := range items {
-		if i > 0 {
-			out = append(out, ',')
+func (p *plainJSON) message(m protoreflect.MessageDescriptor) {
+	p.within('}', func() {
+		token, _ := p.decoder.ReadToken()
+		name := token.String()
+		switch f := cmp.Or(m.Fields().ByJSONName(name), m.Fields().ByTextName(name)); {
+		case f == nil:
+			p.wrong = fmt.Errorf("%s has no field %.100q: it accepts %s", m.Name(), name, fieldsOf(m))
+		case f.IsList() && p.decoder.PeekKind() == '[':
+			p.within(']', func() { p.single(f) })
+		default:
+			p.single(f)
 		}
-		out = append(out, p.single(item, f)...)
-	}
-	return append(out, ']')
+	})
 }
 
-func (p *plainJSON) single(v json.RawMessage, f protoreflect.FieldDescriptor) json.RawMessage {
-	switch {
-	case f.IsMap():
-	case f.Kind() == protoreflect.MessageKind && v[0] == '{' && f.Message().ParentFile().Package() != "google.protobuf":
-		return p.message(v, f.Message())
-	case f.Kind() == protoreflect.StringKind && v[0] == '{':
-		return quote(string(v))
-	case f.Kind() == protoreflect.EnumKind && v[0] == '"':
+func (p *plainJSON) single(f protoreflect.FieldDescriptor) {
+	ours := f.Message() != nil && !f.IsMap() && f.Message().ParentFile().Package() != "google.protobuf"
+	if ours && p.decoder.PeekKind() == '{' {
+		p.message(f.Message())
+		return
+	}
+	switch v, _ := p.decoder.ReadValue(); {
+	case f.Kind() == protoreflect.StringKind && v.Kind() == '{':
+		p.replace(v, string(v))
+	case f.Kind() == protoreflect.EnumKind && v.Kind() == '"':
 		var word string
 		if json.Unmarshal(v, &word) != nil || f.Enum().Values().ByName(protoreflect.Name(word)) != nil {
-			return v
+			return
 		}
 		words := wordsOf(f.Enum())
-		for i, w := range words {
-			if w == word {
-				return quote(string(f.Enum().Values().Get(i).Name()))
-			}
+		if i := slices.Index(words, word); i >= 0 {
+			p.replace(v, string(f.Enum().Values().Get(i).Name()))
+			return
 		}
-		p.refuse("unknown %s %q: want one of %s%s", f.Name(), word, strings.Join(words[1:], ", "), enumHints[f.Enum().Name()])
+		p.wrong = fmt.Errorf("unknown %s %.100q: want one of %s%s", f.Name(), word, strings.Join(words[1:], ", "), enumHints[f.Enum().Name()])
 	}
-	return v
+}
+
+// replace puts a string in place of the value that was just read.
+func (p *plainJSON) replace(v jsontext.Value, with string) {
+	end := int(p.decoder.InputOffset())
+	p.out = append(p.out, p.in[p.copied:end-len(v)]...)
+	p.out, _ = jsontext.AppendQuote(p.out, with) // replaces invalid UTF-8
+	p.copied = end
 }
 
 // enumHints end the refusal of an unknown value.
 var enumHints = map[protoreflect.Name]string{
 	"MachineState": `; publish a stopped machine that can be woken as stopping, with the metadata {"firebreak": {"asleep": true}}`,
-}
-
-func (p *plainJSON) refuse(format string, args ...any) {
-	if p.wrong == nil {
-		p.wrong = fmt.Errorf(format, args...)
-	}
 }
 
 // wordsOf returns the values of an enum in the short form of the command line:
@@ -139,12 +125,4 @@ func fieldsOf(m protoreflect.MessageDescriptor) string {
 		names[i] = string(m.Fields().Get(i).Name())
 	}
 	return strings.Join(names, ", ")
-}
-
-func quote(s string) []byte {
-	b, err := json.Marshal(s)
-	if err != nil {
-		panic(err) // strings are always valid JSON
-	}
-	return b
 }

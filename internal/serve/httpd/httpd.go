@@ -33,7 +33,7 @@ const (
 	maxStreams    = 10_000 // per HTTP/2 connection: a client may have all its subscriptions on one
 	maxConns      = 4096   // in total; each uses a file descriptor
 	maxRequests   = 20_000 // at once, over all connections
-	maxBodies     = 256 << 20
+	maxBodies     = 32 << 20
 	pingAfter     = 30 * time.Second
 	pingTimeout   = 15 * time.Second
 )
@@ -50,7 +50,7 @@ type Config struct {
 
 	Conns    int                   // limit of connections; zero means 4096; further ones are closed
 	Requests int                   // limit of requests at once; zero means 20,000; further ones are answered with 503
-	Bodies   int                   // limit for request bodies in memory, in bytes; zero means 256 MiB; beyond it, reading a large body fails with ErrBodies
+	Bodies   int                   // limit for request bodies in memory, in bytes; zero means 32 MiB; beyond it, reading a large body fails with ErrBodies
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
 
 	Loopback  *accesstable.Loopback          // decides CheckUser, unless the server is Secured; may be nil

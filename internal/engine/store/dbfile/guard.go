@@ -192,7 +192,7 @@ func (g *Guard) judgeSchema(op int, name, table string) string {
 func (c *Conn) PrepareUser(sql string, allowed ...string) (*sqlite3.SQLiteStmt, error) {
 	s, err := c.prepareUser(sql, allowed)
 	if err != nil {
-		for _, t := range sqltext.Lex(sql) {
+		for t := range sqltext.Tokens(sql) {
 			if odd, ok := t.Lookalike(); ok {
 				return nil, fmt.Errorf("%w: %+q contains the character %U, which SQLite treats as a letter: retype it in plain ASCII", err, t.Text, odd)
 			}
@@ -265,7 +265,7 @@ func instead(keyword string, reading bool) string {
 // ownFunction returns the name of an internal function that a statement calls; empty if it calls
 // none. The authorizer cannot tell a call by a user from one by a trigger.
 func ownFunction(sql string) string {
-	for _, t := range sqltext.Lex(sql) {
+	for t := range sqltext.Tokens(sql) {
 		if t.Kind != sqltext.Word && t.Kind != sqltext.Name {
 			continue
 		}

@@ -30,6 +30,9 @@ func Replace(sql string, source func(table string, apps []fleet.App) string) str
 	if !strings.Contains(sql, prefix) {
 		return sql
 	}
+	if _, _, err := sqltext.Single(sql); err != nil { // perhaps too long for Lex; the database will refuse it
+		return sql
+	}
 	var b strings.Builder
 	copied := 0
 	tokens := sqltext.Lex(sql)

@@ -29,8 +29,12 @@ import (
 	"github.com/firebreak-dev/firebreak/region/actor"
 )
 
-// maxBody limits the body of a request, in bytes.
-const maxBody = 16 << 20
+// Limits of a request's body.
+const (
+	maxBody   = 16 << 20 // bytes
+	maxValues = 1_200_000
+	argLevel  = 3 // of lists, at which a transaction has its arguments; the bytes of a blob are deeper
+)
 
 // defaultStall is how long a client may not read before the connection is closed.
 const defaultStall = 30 * time.Second
@@ -142,6 +146,10 @@ func (h *Handler) body(w http.ResponseWriter, r *http.Request) (json.RawMessage,
 	case !json.Valid(raw):
 		var any json.RawMessage
 		writeText(w, http.StatusBadRequest, fmt.Sprintf("Failed to parse the request body as JSON: %v", json.Unmarshal(raw, &any)))
+		return nil, false
+	}
+	if err := jsonvalue.CheckCount(raw, argLevel, maxValues); err != nil {
+		writeText(w, http.StatusRequestEntityTooLarge, err.Error())
 		return nil, false
 	}
 	if err := jsonvalue.CheckUnicode(raw); err != nil {

@@ -53,9 +53,14 @@ func (h *Handler) transactions(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	stmts := make([]sqlite.Statement, len(list))
+	args := 0 // a statement with named arguments may have more than the body
 	for i, raw := range list {
 		s, err := parseStatement(raw)
+		args += len(s.args)
 		switch {
+		case args > maxValues:
+			writeText(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the statements have over %d parameters: split the request", maxValues))
+			return
 		case errors.As(err, new(*parameterError)):
 			h.writeFailed(w, http.StatusInternalServerError, err, 0)
 			return

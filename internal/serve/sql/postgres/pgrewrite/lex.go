@@ -37,6 +37,9 @@ func Lex(sql string) ([]Token, error) {
 			i++
 			continue
 		}
+		if len(out) == sqltext.MaxTokens {
+			return nil, sqlstate.OverLimit.Errorf("%v", sqltext.ErrTokens)
+		}
 		t, err := lexOne(sql, i, out)
 		if err != nil {
 			return nil, err
