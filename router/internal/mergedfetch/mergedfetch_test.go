@@ -59,6 +59,7 @@ func TestRegionsSendOnlyWhatAStatementNeeds(t *testing.T) {
 		{"WHERE region = 'ams' OR region = 'nrt'", nil, "ams nrt", 156},
 		{"WHERE region IN (" + sqltext.ElementsBefore + "?1" + sqltext.ElementsAfter + ")", []any{`["ams"]`}, "ams", 62},
 		{"ORDER BY id DESC LIMIT 10", nil, all, 30},
+		{"ORDER BY mem DESC NULLS FIRST, id NULLS LAST LIMIT 10", nil, all, 30},
 		{"WHERE mem > 0 AND region = 'iad' ORDER BY id LIMIT ? OFFSET ?", []any{3, 2}, "iad", 5},
 		{"GROUP BY id LIMIT 0", nil, all, 0},
 	} {
@@ -93,6 +94,9 @@ func TestMisleadingConstraintsLoseNoRows(t *testing.T) {
 		"SELECT v.id, c.status FROM vms v LEFT JOIN checks c ON c.id = v.id AND v.region = 'iad' AND v.mem = 512",
 		"SELECT id, count(*) OVER () FROM vms ORDER BY id LIMIT 2",
 		"SELECT DISTINCT app FROM vms ORDER BY app LIMIT 4",
+		"SELECT id FROM mixed ORDER BY whole NULLS LAST, id LIMIT 2",
+		"SELECT id FROM mixed ORDER BY whole DESC NULLS FIRST, ratio, id LIMIT 2",
+		"SELECT id FROM mixed ORDER BY 'a' NULLS LAST, whole, id LIMIT 2",
 		"SELECT id FROM vms ORDER BY id LIMIT -1 OFFSET 290",
 	} {
 		f.check(judge, sqltest.Statement{SQL: sql})

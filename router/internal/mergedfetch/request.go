@@ -154,6 +154,7 @@ func firstRows(t mergedsql.Table, s mergedsql.Scan, own []mergedsql.Column) stri
 		if o.Descending {
 			clauses += " DESC"
 		}
+		clauses += " " + o.Nulls
 		before = ", "
 	}
 	return fmt.Sprintf("%s LIMIT %d", clauses, s.Limit)

@@ -48,7 +48,7 @@ func TestCopyWritesTheFormatsOfPostgreSQL(t *testing.T) {
 
 func TestCopyFailsBeforeItsFirstByte(t *testing.T) {
 	c := serveNode(t).connect()
-	c.run("INSERT INTO things (id, n) VALUES ('a', 1), ('b', 1.5)")
+	c.run("INSERT INTO things (id, n) SELECT * FROM (VALUES ('a', 1), ('b', 1.5))")
 	const all = "things TO STDOUT "
 	for code, statements := range map[string][]string{
 		"0A000": {"things FROM STDIN", "things TO 'file'", "(DELETE FROM things RETURNING id) TO STDOUT", all + "QUOTE 'x'", all + "BINARY HEADER", all + "ENCODING 'latin1'"},

@@ -24,6 +24,8 @@ import (
 const tables = `
 CREATE TABLE things (id TEXT NOT NULL PRIMARY KEY, n INTEGER CHECK (n <> 13), r REAL, b BLOB, ok BOOLEAN, doc TEXT, x);
 CREATE TABLE vms (id INTEGER NOT NULL PRIMARY KEY, n BIGINT, r DOUBLE PRECISION, ok BOOLEAN, name TEXT, digits TEXT, meta TEXT, b BLOB, at TIMESTAMP, day DATE);
+CREATE TABLE docs (id UUID NOT NULL, part INTEGER NOT NULL, body JSONB, price NUMERIC, at TIMESTAMP, PRIMARY KEY (id, part));
+CREATE INDEX docs_at ON docs (at);
 -- firebreak: owned by worker
 CREATE TABLE mine (worker TEXT NOT NULL, id TEXT NOT NULL, PRIMARY KEY (worker, id));
 `

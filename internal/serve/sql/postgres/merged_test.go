@@ -101,7 +101,7 @@ func TestMergedTableHasItsTypesThoughTheFastestRegionLacksIt(t *testing.T) {
 	router := &migrating{regions: regions{openDB(t, 0)}}
 	serve(t, nodeOf(router.db)).connect().run("INSERT INTO things (id, ok) VALUES ('a', true)")
 	c := serve(t, postgres.Config{Reader: router, Router: true}).connect("dbname=merged")
-	c.want("", "WITH w AS (SELECT worker FROM public.mine) SELECT 1 FROM w JOIN json_each('[]') ON 1 IS DISTINCT FROM worker")
+	c.want("", "WITH w AS (SELECT worker FROM public.mine) SELECT 1 FROM w JOIN json_each('[]') ON 'a' IS DISTINCT FROM worker")
 	if router.askedAll.Load() {
 		t.Error("all regions were asked about known tables")
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,7 +126,17 @@ func printCell(v any, isNumber bool) string {
 	return "[" + strings.TrimSuffix(fmt.Sprint(v), " 00:00:00") + "]"
 }
 
-// outcome returns the sorted rows of a statement. For a write it adds the table, and undoes the write.
+var group = regexp.MustCompile(`\([^()]*\)`)
+
+// ordersRows reports whether a statement has an ORDER BY outside of parentheses.
+func ordersRows(statement string) bool {
+	for group.MatchString(statement) {
+		statement = group.ReplaceAllString(statement, "")
+	}
+	return strings.Contains(statement, "ORDER BY")
+}
+
+// outcome returns the rows of a statement, sorted unless it orders them. For a write it adds the table, and undoes the write.
 func (q querier) outcome(t *testing.T, statement string, args ...any) (string, error) {
 	t.Helper()
 	must := func(statement string) []string {
@@ -141,7 +152,9 @@ func (q querier) outcome(t *testing.T, statement string, args ...any) (string, e
 		defer must("ROLLBACK")
 	}
 	rows, err := q(statement, args...)
-	slices.Sort(rows)
+	if !ordersRows(statement) {
+		slices.Sort(rows)
+	}
 	if writes && err == nil {
 		rows = append(rows, must("SELECT id, n, r, ok, name, b, at FROM vms ORDER BY id")...)
 	}

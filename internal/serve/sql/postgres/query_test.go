@@ -44,7 +44,7 @@ func TestParametersGetTheTypeOfTheirPlace(t *testing.T) {
 		c.run(`INSERT INTO things (id, n, b, doc) VALUES ('1', 1, x'01', '{"n": 5}'), ('a,"b', 2, x'02', '{}'), ('c', 3, NULL, '{}')`)
 		c.want("[3]", "SELECT count(*) FROM things HAVING count(*) > $1", 2)
 		c.want("[c]", "SELECT id FROM things WHERE n > $2 ORDER BY n DESC LIMIT $1", 1, 0)
-		c.want("[1]", "SELECT id FROM things WHERE doc ->> 'n' = $1::int", 5)
+		c.want("[1]", "SELECT id FROM things WHERE (doc ->> 'n')::int = $1", 5)
 		c.want("[1]", "SELECT id FROM things WHERE doc ->> 'n' = $1", "5")
 		c.want("[true false]", `SELECT 'a' = ANY(value), 'a' <> ALL(value) FROM (SELECT '["a"]' AS value)`)
 		c.want("[[255]]", "UPDATE things SET b = coalesce($1, b) WHERE n = 1 RETURNING b", []byte{255})
@@ -82,7 +82,8 @@ func TestComputedColumnsScanIntoTheirGoTypes(t *testing.T) {
 func TestMixedColumnNeverGivesAWrongValue(t *testing.T) {
 	p := serveNode(t)
 	c := p.connect(simple)
-	c.run("INSERT INTO things (id, n, x) VALUES ('a', 1, 9007199254740993), ('b', 'two', 0.5), ('c', 2.5, NULL), ('d', x'ff', NULL)")
+	c.run("INSERT INTO things (id, n, x) VALUES ('a', 1, 9007199254740993), ('b', 0, 0.5), ('c', 0, NULL), ('d', 0, NULL)")
+	c.run("UPDATE things SET n = column2 FROM (VALUES ('b', 'two'), ('c', 2.5), ('d', x'ff')) WHERE id = column1") // no declaration tells these types
 	c.want(`[1] [two] [2.5] [\xff]`, "SELECT n FROM things ORDER BY id")
 	c.want("[1] [2.5]", "SELECT n FROM things WHERE id IN ('a', 'c') ORDER BY id")
 	var exact pgtype.Numeric
@@ -101,7 +102,7 @@ func TestMixedColumnNeverGivesAWrongValue(t *testing.T) {
 	}
 	p.connect(prepared).want("[1] [two] [2.5]", "SELECT CAST(n AS TEXT) FROM things WHERE id < 'd' ORDER BY id")
 
-	for _, text := range []string{"CAST(x'61ff' AS TEXT)", "'a' || char(0) || 'b'"} {
+	for _, text := range []string{"printf('%s', x'61ff')", "'a' || char(0) || 'b'"} {
 		c.fails("22021", "SELECT "+text)
 		c.want("[97]", "SELECT unicode(CAST("+text+" AS BLOB))")
 	}

@@ -150,7 +150,7 @@ type tables struct {
 
 const (
 	tablesAge = time.Second // after which they are read again
-	tablesSQL = `SELECT lower(t.name), lower(c.name), c.type FROM sqlite_schema AS t, pragma_table_xinfo(t.name) AS c
+	tablesSQL = `SELECT lower(t.name), lower(c.name), c.type, c.[notnull] FROM sqlite_schema AS t, pragma_table_xinfo(t.name) AS c
 WHERE t.type IN ('table', 'view') AND t.name NOT GLOB '_fb*' ORDER BY t.name, c.hidden > 0, c.cid`
 )
 
@@ -182,12 +182,14 @@ func (s *session) readTables(ctx context.Context, scope Scope) error {
 	schema := pgrewrite.Schema{}
 	seen := map[[2]string]bool{}
 	for _, row := range rows {
-		if len(row) != 3 {
-			return sqlstate.Internal.Errorf("a region returned %d columns, want 3", len(row))
+		if len(row) != 4 {
+			return sqlstate.Internal.Errorf("a region returned %d columns, want 4", len(row))
 		}
 		if column := [2]string{row[0].Data, row[1].Data}; !seen[column] {
 			seen[column] = true
-			schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfColumn(row[2].Data)})
+			c := pgvalue.Declared(row[1].Data, row[2].Data)
+			c.NotNull = row[3].Int != 0 && !s.server.cfg.Router // another region may lack the column
+			schema[row[0].Data] = append(schema[row[0].Data], c)
 		}
 	}
 	if s.settings.merged {

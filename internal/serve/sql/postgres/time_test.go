@@ -46,13 +46,13 @@ func TestJSONIsNeitherMergedNorOrderedAsText(t *testing.T) {
 	}
 	c.want(`[{"port":2,"a":1} [1,2] a{}]`, `SELECT json_patch(meta, '{"a":1}'::jsonb), json_insert('[1]', '$[#]', 2), concat('a', '{}'::jsonb) FROM vms WHERE id = 4`)
 	const remedy = "(meta->>'port')::numeric > 100"
-	for _, test := range []string{">'100'", ">'100'::jsonb", ">1000", "<>80", "<>true", " BETWEEN '1' AND '9'"} {
+	for _, test := range []string{">'100'", ">'100'::jsonb", ">1000", "<>80", "='80'", "<>true", " BETWEEN '1' AND '9'"} {
 		c.advises(remedy, "0A000", "DELETE FROM vms WHERE meta->'port'"+test)
 	}
 	c.want("[2] [3]", "SELECT id FROM vms WHERE "+remedy+" ORDER BY id")
-	c.advises("json_remove(…, '$[0]')", "22P02", "UPDATE vms SET meta = (meta->'in'->'list') - 0")
+	c.advises("json_remove(…, '$[0]')", "42804", "UPDATE vms SET meta = (meta->'in'->'list') - 0")
 	c.want("[[2]]", "SELECT json_remove(meta->'in'->'list', '$[0]') FROM vms WHERE id = 1")
-	c.want("[80/tcp]", "UPDATE vms SET n = meta->'port' WHERE meta->'port' = '80' AND meta->'port' + 1 = 81 RETURNING meta->'port' || '/tcp'")
+	c.want("[80/tcp]", "UPDATE vms SET n = (meta->'port')::bigint WHERE (meta->'port')::text = '80' RETURNING meta->>'port' || '/tcp'")
 	c.want(`[{"p":81}]`, "SELECT json_set('{}', '$.p', $1::integer)", 81)
 }
 

@@ -100,7 +100,7 @@ func TestStatementsThatAreSentTogetherCommitTogether(t *testing.T) {
 		}
 		wantCode(t, "23505", c.SendBatch(t.Context(), &batch).Close())
 		c.want("", ids)
-		c.fails("22021", "INSERT INTO things (id) VALUES (CAST(x'ff' AS TEXT)) RETURNING id")
+		c.fails("22021", "INSERT INTO things (id) VALUES (printf('%s', x'ff')) RETURNING id")
 		c.want("", ids)
 	})
 }

@@ -265,16 +265,20 @@ func results(t *testing.T, text string, parse func(json.RawMessage) (record.Valu
 	return all
 }
 
-// translated matches what has PostgreSQL's meaning at the port: casts, and numbers in quotes.
-var translated = regexp.MustCompile(`CAST|'[\d.]+ ?'`)
+// translated matches what has PostgreSQL's meaning at the port: casts, LIKE, and numbers in quotes.
+var translated = regexp.MustCompile(`CAST|LIKE|'[\d.]+ ?'`)
 
-// comparesNumberWithWord matches the error for n = 'a', which PostgreSQL refuses too.
-var comparesNumberWithWord = regexp.MustCompile(`" is not a valid (bigint|double precision|numeric)`)
+// mixesTypes matches the errors for n = 'a' and sum(name), which PostgreSQL refuses too.
+var mixesTypes = regexp.MustCompile(`" is not a valid (bigint|double precision|numeric)|got (text|bytea) where`)
+
+// withSQLitesNulls spells out SQLite's order of NULLs, which is not PostgreSQL's.
+var withSQLitesNulls = strings.NewReplacer(" DESC NULLS", " DESC NULLS", " DESC", " DESC NULLS LAST", " ASC", " ASC NULLS FIRST")
 
 // portable returns the statements that mean the same at the port as in SQLite.
 func portable(all []sqltest.Statement) (same []sqltest.Statement) {
 	for _, s := range all {
 		if s := s.Inline(); !translated.MatchString(s.SQL) {
+			s.SQL = withSQLitesNulls.Replace(s.SQL)
 			same = append(same, s)
 		}
 	}
@@ -289,7 +293,7 @@ func (w *mergedWorld) overDriver(t *testing.T, driver, parameters string) func(*
 		want, err := w.judge.Answer(s)
 		harness.Check(t, err)
 		_, rows, err := queryStandard(t.Context(), db, s.SQL)
-		if err != nil && comparesNumberWithWord.MatchString(err.Error()) && !slices.ContainsFunc(sqltest.Everyday(), func(e sqltest.Statement) bool { return e.SQL == s.SQL }) {
+		if err != nil && mixesTypes.MatchString(err.Error()) && !slices.ContainsFunc(sqltest.Everyday(), func(e sqltest.Statement) bool { return e.SQL == s.SQL || withSQLitesNulls.Replace(e.SQL) == s.SQL }) {
 			return nil
 		} else if err != nil {
 			return err

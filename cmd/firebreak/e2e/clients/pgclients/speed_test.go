@@ -39,7 +39,7 @@ func TestSpeedBesideGRPC(t *testing.T) {
 	for first := 0; first < bulkRows; first += 1000 {
 		// Two numbers of 8 bytes, and texts of 8 and 176.
 		_, err := writer.Exec(t.Context(), fmt.Sprintf(`WITH RECURSIVE up(n) AS (SELECT %d UNION ALL SELECT n + 1 FROM up LIMIT 1000)
-			INSERT INTO bulk SELECT n, printf('app-%%04d', n %% 1000), random(), hex(randomblob(88)) FROM up`, first))
+			INSERT INTO bulk SELECT n, printf('app-%%04d', n %% 1000), (random() * 9e18)::bigint, hex(randomblob(88)) FROM up`, first))
 		harness.Check(t, err)
 	}
 	harness.Check(t, w.Stop(t.Context(), w.tlsNode)) // the writes have left it with a large heap

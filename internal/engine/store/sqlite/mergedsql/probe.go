@@ -18,12 +18,13 @@ const (
 )
 
 // probe is a statement, rewritten so that SQLite shows its constants to a virtual table. SQLite
-// plans the probe, but never runs it. There are three changes:
+// plans the probe, but never runs it. There are four changes:
 //
 //   - A parameter that is compared becomes a literal.
 //   - IN with a list of constants becomes = with a blob that stands for the list.
 //   - A CAST that may convert its operand is hidden. SQLite shows CAST('1e3' AS INTEGER) as 1000,
 //     but computes it as 1.
+//   - NULLS FIRST and NULLS LAST are left out, because SQLite would then hide the order and the limit.
 type probe struct {
 	sql   string
 	lists map[string][]record.Value // by the blob that stands for each
@@ -69,6 +70,8 @@ func (p *probe) rewrite(i int) (text string, next int) {
 			p.listed += len(values)
 			return " = " + schema.Literal(record.Of([]byte(name))) + " ", next
 		}
+	case p.has(i, "NULLS", "FIRST"), p.has(i, "NULLS", "LAST"):
+		return "", i + 2
 	case p.has(i, "CAST", "("):
 		if v, next := p.constant(i); next > 0 {
 			return "CAST(" + schema.Literal(v) + " AS " + p.tokens[next-2].Text + ")", next
@@ -80,6 +83,25 @@ func (p *probe) rewrite(i int) (text string, next int) {
 		}
 	}
 	return "", 0
+}
+
+// nulls returns, for each term of the statement's ORDER BY, its NULLS FIRST or NULLS LAST, or an
+// empty text. A comma inside of a term adds an entry.
+func (p *probe) nulls() (terms []string) {
+	for i := range p.tokens {
+		switch {
+		case p.has(i, "ORDER", "BY"):
+			terms = []string{""}
+		case terms == nil:
+		case p.has(i, "LIMIT"):
+			return terms
+		case p.has(i, ","):
+			terms = append(terms, "")
+		case p.has(i, "NULLS", "FIRST"), p.has(i, "NULLS", "LAST"):
+			terms[len(terms)-1] = "NULLS " + p.tokens[i+1].Text
+		}
+	}
+	return terms
 }
 
 // has reports whether the tokens from i on are these words or characters.

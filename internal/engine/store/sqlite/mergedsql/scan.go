@@ -47,6 +47,7 @@ type Condition struct {
 type Order struct {
 	Column     int
 	Descending bool
+	Nulls      string // NULLS FIRST, NULLS LAST, or empty
 }
 
 // Scans returns what a statement reads of its tables, which need no parts yet.
@@ -161,6 +162,13 @@ func (p *probe) scan(d description, t Table, sole bool) Scan {
 		exact = exact && safe && condition.Collation == ""
 	}
 	exact = exact && !slices.ContainsFunc(d.Order, func(o Order) bool { return o.Column < 0 }) // the rowid
+	if nulls := p.nulls(); len(nulls) == len(d.Order) {
+		for i := range d.Order {
+			d.Order[i].Nulls = nulls[i]
+		}
+	} else if p.words["NULLS"] > 0 {
+		exact = false
+	}
 	switch {
 	case p.has(len(p.tokens)-2, "LIMIT") && p.tokens[len(p.tokens)-1].Text == "0":
 		s.Limit = 0

@@ -51,10 +51,7 @@ func (t *tree) nameUses() map[string]span {
 
 // findAliases adds the aliases that the columns of the SELECT at i need.
 func (x *translation) findAliases(i int, uses map[string]span, aliases map[int]string) {
-	query := span{i, len(x.ts)}
-	if open := x.parent[i]; open >= 0 {
-		query.to = x.match[open]
-	}
+	query := span{i, x.groupOf(i).to}
 	items := x.selected(query)
 	taken := map[string]bool{"": true}
 	var unnamed []span

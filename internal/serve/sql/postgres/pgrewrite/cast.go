@@ -1,7 +1,9 @@
 package pgrewrite
 
 import (
+	"math"
 	"strconv"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -12,13 +14,16 @@ var sqliteTypes = map[pgvalue.Type]string{
 	pgvalue.Int8: "INTEGER", pgvalue.Float8: "REAL", pgvalue.Numeric: "NUMERIC", pgvalue.Text: "TEXT", pgvalue.Bytea: "BLOB",
 }
 
+// integerLimits has the types that hold less than a bigint.
+var integerLimits = map[string]float64{"smallint": 1 << 15, "int2": 1 << 15, "integer": 1 << 31, "int": 1 << 31, "int4": 1 << 31}
+
 // castType returns the type that follows the :: or AS at i, and the index after it.
 func (t *tree) castType(i int) (c pgvalue.Cast, end int, ok bool) {
 	name := ""
 	for n := 1; n <= 4 && isName(t.at(i+n)); n++ { // "timestamp with time zone"
 		name += " " + t.at(i+n).Ident()
 		if named, known := pgvalue.Named(name[1:]); known {
-			c.Type = named
+			c = pgvalue.Cast{Type: named, Limit: integerLimits[strings.ToLower(name[1:])]}
 			end = i + n + 1
 		}
 	}
@@ -35,10 +40,10 @@ func (t *tree) castType(i int) (c pgvalue.Cast, end int, ok bool) {
 		if c.Type != pgvalue.Numeric || len(sizes) > 1 { // numeric(5) has no decimal places
 			c.Size = int(size)
 		}
+		if digits, _ := strconv.Atoi(t.at(end + 1).Text); c.Type == pgvalue.Numeric {
+			c.Limit = math.Pow10(digits - c.Size)
+		}
 		end = t.match[end] + 1
-	case t.is(end-1, "char", "character"):
-		c.Sized = true
-		c.Size = 1
 	}
 	if t.is(end, "[") {
 		return pgvalue.Cast{Type: c.Type.Array()}, t.match[end] + 1, true
@@ -46,14 +51,9 @@ func (t *tree) castType(i int) (c pgvalue.Cast, end int, ok bool) {
 	return c, end, true
 }
 
-// casts reports whether the token at i begins the type of a cast that SQLite does not know. It takes
-// every unknown name in CAST(… AS name) for a number: a date would become its year.
+// casts reports whether the token at i begins the type of a cast.
 func (t *tree) casts(i int) bool {
-	if !t.is(i, "AS") || t.parent[i] < 0 || !t.is(t.parent[i]-1, "CAST") {
-		return t.is(i, "::")
-	}
-	c, _, ok := t.castType(i)
-	return ok && (sqliteTypes[c.Type] == "" || t.is(i+1, "bytea"))
+	return t.is(i, "::") || t.is(i, "AS") && t.is(t.parent[i]-1, "CAST")
 }
 
 // castOperand returns what the :: or AS at i casts.
@@ -88,8 +88,10 @@ func (t *tree) lastCast(s span) pgvalue.Type {
 // cast translates the :: or AS at i.
 func (x *translation) cast(i int) error {
 	c, end, ok := x.castType(i)
-	if !ok {
-		return sqlstate.NotSupported.Errorf("SQLite has no such type: %.40s", x.at(i+1).Text).WithHint("Use text, integer, real, numeric or blob.")
+	padded := x.is(i+1, "char", "character") && !x.is(i+2, "varying")
+	narrow := x.is(i+1, "real", "float4") || c.Type == pgvalue.Float8 && c.Sized
+	if !ok || padded || narrow {
+		return sqlstate.NotSupported.Errorf("the type %.40s is not supported", x.at(i+1).Text).WithHint("Use text, bigint, double precision, numeric or bytea.")
 	}
 	operand := x.castOperand(i)
 	whole := span{operand.from, end}
@@ -103,6 +105,10 @@ func (x *translation) cast(i int) error {
 		return errTooManyCasts
 	case c.Type.IsTime() && x.expected(whole, 0) == pgvalue.Int8:
 		return pgvalue.ErrTimeForInteger
+	case c.Type == pgvalue.Numeric && c.Sized && (!x.isConverted(operand) || !x.expected(whole, 0).IsNumber()):
+		return errNoScale // drivers write such casts for the values that they compare or store
+	case c.Type == pgvalue.Text && x.originOf(operand)&fractional == fromNumeric:
+		return errNoScale
 	}
 	converted := x.isConverted(operand) || x.is(i+1, "blob")
 	if !converted {
@@ -120,8 +126,8 @@ func (x *translation) cast(i int) error {
 	case x.is(i, "AS"):
 		x.replace(whole.from, "")
 	}
-	if !converted {
-		x.wrap(whole, resize(c))
+	if !converted && c.Sized && c.Type == pgvalue.Text {
+		x.wrap(whole, fill(toText, "substr(@, 1, "+strconv.Itoa(c.Size)+")"))
 	}
 	return nil
 }
@@ -131,16 +137,13 @@ var errTooManyCasts = sqlstate.OverLimit.Errorf("the statement has more casts (:
 // isConverted reports whether the operand of a cast gets its type before the statement runs.
 func (x *translation) isConverted(operand span) bool {
 	if n := x.parameterAt(operand); n > 0 {
-		return x.bound[n].Type != pgvalue.Unknown
+		return x.bound[n].cast.Type != pgvalue.Unknown
 	}
 	return x.isValue(operand)
 }
 
 // convert makes the statement convert the operand of a cast while it runs.
 func (x *translation) convert(operand, whole span, c pgvalue.Cast) error {
-	if c.Type == pgvalue.Text {
-		x.jsonAsText(operand)
-	}
 	if x.is(operand.to, "AS") {
 		x.wrap(operand, "(@)")
 	}
@@ -179,19 +182,4 @@ func (x *translation) convertElements(open int, to pgvalue.Type) error {
 		x.wrap(item, fill(template, "(@)"))
 	}
 	return nil
-}
-
-// divide translates the / or % at i. SQLite holds a whole numeric as an integer, which keeps all of
-// its digits, but would make the division drop the remainder.
-func (x *translation) divide(i int) {
-	left := x.chainBefore(i, "*", "/", "%", "->", "->>")
-	right := x.chainAfter(i, "->", "->>")
-	switch {
-	case (x.originOf(left)|x.originOf(right))&fromNumeric == 0:
-	case x.is(i, "/"):
-		x.wrap(span{i, i + 1}, "* 1.0 /")
-	default: // SQLite's % drops the fractions of its operands
-		x.wrap(left, fill(checkInteger, "(@)"))
-		x.wrap(right, fill(checkInteger, "(@)"))
-	}
 }

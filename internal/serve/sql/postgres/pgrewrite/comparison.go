@@ -13,6 +13,7 @@ type comparison struct {
 	rights  []span
 	ordered bool // it tests for less or greater
 	negated bool
+	assigns bool // it is an assignment after SET
 	array   bool // the right side is the array of ANY or ALL
 }
 
@@ -29,27 +30,29 @@ func (y *typer) findComparisons() {
 	}
 	for _, c := range y.compared {
 		left := y.valueType(c.left)
+		if c.assigns {
+			left = y.storedAs(left)
+		}
 		if c.array {
-			y.places[c.rights[0]] = y.storedAs(left).Array()
+			y.places[c.rights[0]] = left.Array()
 			continue
 		}
 		right := y.commonType(c.rights)
 		if right == pgvalue.Unknown && y.adapts(c.left) {
 			right = common(y.ofAll(c.rights))
 		}
-		y.places[c.left] = y.storedAs(right)
+		y.places[c.left] = right
 		for _, s := range c.rights {
-			y.places[s] = y.storedAs(left)
+			y.places[s] = left
 			if y.adapts(c.left) && !y.adapts(s) {
-				y.places[s] = y.storedAs(y.commonType([]span{c.left}))
+				y.places[s] = y.ownType(c.left)
 			}
 		}
 	}
 }
 
-// storedAs returns the type of a value that is compared with, or stored in, a column of type t. A
-// column of times may have any format, so its values stay as the client wrote them, unless
-// compareTimes converts both sides.
+// storedAs returns the type of a value that is stored in a column of type t. A column of times may
+// have any format, so at a node its values stay as the client wrote them.
 func (y *typer) storedAs(t pgvalue.Type) pgvalue.Type {
 	if t.IsTime() && !y.merged {
 		return pgvalue.Unknown
@@ -62,6 +65,7 @@ func (y *typer) comparisonAt(i int) (c comparison) {
 	switch {
 	case y.is(i, comparisons...):
 		c = comparison{left: y.sideBefore(i), rights: []span{y.sideAfter(i)}, ordered: y.is(i, "<", "<=", ">", ">="), negated: y.is(i, "<>", "!=")}
+		c.assigns = y.is(y.clause[i], "SET") && y.is(c.left.from-1, "SET", ",")
 		switch {
 		case !y.quantifies(i + 1):
 		case y.is(i+3, "ARRAY") && y.is(i+4, "["):
@@ -117,7 +121,7 @@ func (y *typer) byColumn(c comparison) []comparison {
 	}
 	var columns []comparison
 	for _, left := range y.listAt(c.left.from) {
-		columns = append(columns, comparison{left: left, ordered: c.ordered, negated: c.negated})
+		columns = append(columns, comparison{left: left, ordered: c.ordered, negated: c.negated, assigns: c.assigns})
 	}
 	for _, row := range c.rights {
 		for i, item := range y.branches(row) {

@@ -17,46 +17,72 @@ const (
 	badNumber  = "not a valid number"
 	badBoolean = "not a valid boolean"
 	badBytes   = "not a valid bytea"
-	badTime    = "the compared times have different formats"
+	badPlace   = "substr needs whole numbers that are not negative"
+	tooWide    = "out of range for its type"
+	overflow   = "the result is not a bigint"
+	byZero     = "division by zero"
+	undefined  = "the function has no result for its arguments"
+	openEscape = "the pattern of a LIKE ends with its escape character"
+	manyRows   = "a subquery that is used as a value has more than one row"
 
 	timeAsNumber = "a time cannot be used as a number"
-	jsonAsNumber = "a JSON list or object cannot be used as a number"
 	notTimeText  = "not a time in the format of ISO 8601"
 )
 
-var remedies = map[string]string{
-	badInteger: "Skip such values with CASE or nullif(). SQLite's CAST(… AS INTEGER) accepts any value.",
-	badNumber:  "Skip such values with CASE or nullif(). SQLite's CAST(… AS REAL) accepts any value.",
-	badBoolean: "Skip such values with CASE or nullif().",
-	badBytes:   "For the bytes of the text, use CAST(… AS BLOB).",
-	badTime:    "Put datetime() around both sides. If the column has Unix times, compare it with a number.",
+const skipThem = "Skip such values with CASE or nullif()."
 
-	timeAsNumber: "Move a time with date(…, '+7 days') or datetime(). For seconds that you can subtract or compare, use unixepoch(…).",
-	jsonAsNumber: "To remove an element, use json_remove(…, '$[0]').",
-	notTimeText:  "If the column has Unix times, use it as a number, or convert its seconds with datetime(…, 'unixepoch').",
+var failures = map[string]sqlstate.Error{
+	badInteger: {Code: sqlstate.BadText, Hint: skipThem},
+	badNumber:  {Code: sqlstate.BadText, Hint: skipThem},
+	badBoolean: {Code: sqlstate.BadText, Hint: skipThem},
+	badBytes:   {Code: sqlstate.BadText, Hint: "For the bytes of the text, use CAST(… AS BLOB)."},
+	badPlace:   {Code: sqlstate.BadData, Hint: "For the last three characters, write substr(name, max(length(name) - 2, 1))."},
+	tooWide:    {Code: sqlstate.OutOfRange, Hint: "Cast it to bigint."},
+	overflow:   {Code: sqlstate.OutOfRange, Hint: "Cast an operand to double precision."},
+	byZero:     {Code: sqlstate.DivisionByZero, Hint: "To get NULL, write a / nullif(b, 0)."},
+	undefined:  {Code: sqlstate.BadData, Hint: skipThem},
+	openEscape: {Code: sqlstate.BadEscape, Hint: "To match that character, write it twice."},
+	manyRows:   {Code: sqlstate.ManyRows, Hint: "Use an aggregate, or ORDER BY with LIMIT 1."},
+
+	timeAsNumber: {Code: sqlstate.BadText, Hint: "Move a time with date(…, '+7 days') or datetime(). For seconds that you can subtract or compare, use unixepoch(…)."},
+	notTimeText:  {Code: sqlstate.BadText, Hint: "If the column has Unix times, compare it with a bigint, or convert its seconds with datetime(…, 'unixepoch')."},
 }
 
-// fail returns a template that ends the statement. SQLite has RAISE only in triggers, but it quotes
-// an invalid JSON path in its error.
+func failure(cause string) *sqlstate.Error {
+	e := failures[cause]
+	e.Message = cause
+	return &e
+}
+
+// abort returns SQL that ends the statement. SQLite has RAISE only in triggers, but it quotes an
+// invalid JSON path in its error.
+func abort(cause string) string { return "json_extract(0, '" + cause + "')" }
+
+// fail returns a template that ends the statement and shows the value, unless that is NULL.
 func fail(cause string) string { return "json_extract(0, '" + cause + ": ' || substr(@, 1, 40))" }
 
-// Failure returns the error with which a conversion ended a statement, given SQLite's message. It
+// Failure returns the error with which a template ended a statement, given SQLite's message. It
 // returns nil for any other message.
 func Failure(message string) *sqlstate.Error {
 	_, path, _ := strings.Cut(message, "bad JSON path: '")
-	cause, value, _ := strings.Cut(path, ": ")
-	if remedies[cause] == "" {
+	cause, value, hasValue := strings.Cut(strings.TrimSuffix(path, "'"), ": ")
+	if failures[cause].Code == "" {
 		return nil
 	}
-	value = strings.ReplaceAll(strings.TrimSuffix(value, "'"), "''", "'")
-	return sqlstate.BadText.Errorf("%s: %.40q", cause, value).WithHint("%s", remedies[cause])
+	e := failure(cause)
+	if hasValue {
+		e.Message += fmt.Sprintf(": %.40q", strings.ReplaceAll(value, "''", "'"))
+	}
+	return e
 }
 
 var (
 	// In a comparison with a number, SQLite converts a text only if all of it is a number.
 	checkInteger = "iif(CAST(@ AS INTEGER) IS @, @, " + fail(badInteger) + ")"
 	checkNumber  = "iif(CAST(@ AS NUMERIC) IS @, @, " + fail(badNumber) + ")"
-	toNumber     = "CAST(" + checkNumber + " AS NUMERIC)"
+
+	// SQLite would take the first row of a subquery.
+	oneRow = "(WITH subquery(v) AS @ SELECT iif(count(*) > 1, " + abort(manyRows) + ", v) FROM (SELECT v FROM subquery LIMIT 2))"
 
 	toBoolean = "CASE WHEN lower(trim(@)) IN ('1','t','true','y','yes','on') THEN 1" +
 		" WHEN lower(trim(@)) IN ('0','f','false','n','no','off') THEN 0 ELSE " + fail(badBoolean) + " END"
@@ -69,8 +95,6 @@ const (
 	// A real number of the size 1.5 * 2^52 has no fraction, so the addition rounds ties to even.
 	roundToEven = "@ + 6755399441055744.0 - 6755399441055744.0"
 
-	// Fifteen digits hide the error of binary arithmetic, which PostgreSQL's numeric does not have.
-	decimalDigits  = "printf('%.15g', @)"
 	shortestDigits = "printf(CASE @ WHEN printf('%.15g', @) + 0 THEN '%.15g' WHEN printf('%.16g', @) + 0 THEN '%.16g' ELSE '%!.17g' END, @)"
 )
 
@@ -83,7 +107,11 @@ func (x *translation) conversion(operand span, c pgvalue.Cast) string {
 	isNumber := from.IsNumber() && !x.isColumn(operand)
 	switch c.Type {
 	case pgvalue.Int8:
-		return toInteger(from, origin, isNumber)
+		if c.Limit == 0 || from == pgvalue.Bool {
+			return toInteger(from, origin, isNumber)
+		}
+		inRange := fmt.Sprintf("abs(CAST(@ AS REAL) + 0.5) < %.0f", c.Limit)
+		return "iif(" + inRange + ", " + toInteger(from, origin, isNumber) + ", " + fail(tooWide) + ")"
 	case pgvalue.Float8, pgvalue.Numeric:
 		if isNumber {
 			return "@"
@@ -95,7 +123,7 @@ func (x *translation) conversion(operand span, c pgvalue.Cast) string {
 		}
 		return "iif(typeof(@) = 'integer', @ <> 0, " + toBoolean + ")"
 	case pgvalue.Text:
-		return printed(from, origin)
+		return printed(from)
 	case pgvalue.Bytea:
 		return toBytes
 	}
@@ -108,7 +136,7 @@ func toInteger(from pgvalue.Type, origin origin, isNumber bool) string {
 	if isNumber {
 		other = "@"
 	}
-	if isNumber && (from == pgvalue.Int8 || from == pgvalue.Bool) || from == pgvalue.Text || origin&fromJSON != 0 {
+	if isNumber && (from == pgvalue.Int8 || from == pgvalue.Bool) || from == pgvalue.Text {
 		return other
 	}
 	round := "round(@)"
@@ -120,27 +148,34 @@ func toInteger(from pgvalue.Type, origin origin, isNumber bool) string {
 }
 
 // printed returns the template that prints a value as PostgreSQL does.
-func printed(from pgvalue.Type, origin origin) string {
-	digits := shortestDigits
-	switch {
-	case from == pgvalue.Text, from == pgvalue.Int8, origin&fromJSON != 0:
+func printed(from pgvalue.Type) string {
+	switch from {
+	case pgvalue.Text, pgvalue.Int8:
 		return "@"
-	case from == pgvalue.Bool:
+	case pgvalue.Bool:
 		return "CASE @ WHEN 1 THEN 'true' WHEN 0 THEN 'false' ELSE @ END"
-	case origin == fromNumeric:
-		digits = decimalDigits
 	}
-	return "CASE typeof(@) WHEN 'real' THEN " + digits + ` WHEN 'blob' THEN '\x' || lower(hex(@)) ELSE @ END`
+	return "CASE typeof(@) WHEN 'real' THEN " + shortestDigits + ` WHEN 'blob' THEN '\x' || lower(hex(@)) ELSE @ END`
 }
 
-// resize returns the template that applies the size of varchar(3) or numeric(5, 2) to a converted value.
-func resize(c pgvalue.Cast) string {
-	switch {
-	case c.Sized && c.Type == pgvalue.Text:
-		return fill(toText, fmt.Sprintf("substr(@, 1, %d)", c.Size))
-	case c.Sized && c.Type == pgvalue.Numeric:
-		scaled := fmt.Sprintf("@ * 1e%d", c.Size)
-		return fmt.Sprintf("CAST(iif(abs(%s) < 1e15, round(%s) / 1e%d, @) AS NUMERIC)", scaled, fill(decimalDigits, scaled), c.Size)
+var errNoScale = sqlstate.NotSupported.Errorf("numbers have no fixed scale").
+	WithHint("Write round(x, 2) for a number, or printf('%%.2f', x) for a text.")
+
+// asText makes the statement print a value. The digits of a numeric would depend on its scale.
+func (x *translation) asText(s span) error {
+	if x.originOf(s)&fractional == fromNumeric {
+		return errNoScale
 	}
-	return "@"
+	if template := printed(x.valueType(s)); template != "@" {
+		x.wrap(s, fill(template, "(@)"))
+	}
+	return nil
+}
+
+// requireText refuses an operand that SQLite would print in its own way.
+func (y *typer) requireText(s span) error {
+	if t := y.ownType(s); t != pgvalue.Unknown && t != pgvalue.Text && t != pgvalue.Int8 {
+		return errMismatch(t, pgvalue.Text)
+	}
+	return nil
 }

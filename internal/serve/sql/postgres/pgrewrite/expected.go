@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 )
 
@@ -36,7 +35,7 @@ func (y *typer) expected(s span, wrappers int) pgvalue.Type {
 		return y.expected(span{s.from, min(after+2, len(y.ts))}, wrappers+1)
 	case y.parent[s.from] < 0:
 		if at := slices.Index(y.insertedItems, s); at >= 0 && at < len(y.inserted) {
-			return y.inserted[at]
+			return y.storedAs(y.inserted[at].Type)
 		}
 	case y.is(before, "(", "[", ",") && y.is(after, ")", "]", ",", "AS"), y.is(before, "THEN", "ELSE") && y.is(after, "WHEN", "ELSE", "END"):
 		return y.expectedIn(y.parent[s.from], s, wrappers)
@@ -59,10 +58,8 @@ func (y *typer) isCondition(s span) bool {
 func (y *typer) expectedIn(open int, item span, wrappers int) pgvalue.Type {
 	whole, place := span{open, y.match[open] + 1}, y.commas[item.from]
 	switch {
-	case y.is(open-1, "CAST") && y.is(item.to, "AS") && y.at(item.from).Kind == sqltext.Parameter:
-		return pgvalue.OfDeclared(y.at(item.to + 1).Text)
-	case y.parent[open] < 0 && y.clause[open] < 0 && y.is(open-1, "VALUES", ",") && place < len(y.inserted):
-		return y.inserted[place]
+	case y.isInsertedRow(open) && place < len(y.inserted):
+		return y.storedAs(y.inserted[place].Type)
 	case wrappers == maxWrappers:
 	case y.is(open-1, "coalesce", "ifnull", "nullif", "min", "max"), y.is(open-1, "iif", "if") && place > 0:
 		whole.from--
@@ -80,27 +77,28 @@ func (y *typer) expectedIn(open int, item span, wrappers int) pgvalue.Type {
 
 const maxColumns = 2000 // SQLite's limit
 
-// insertedTypes returns the types of the columns to which an INSERT gives values.
-func (y *typer) insertedTypes() (types []pgvalue.Type) {
-	table := y.target()
+// isInsertedRow reports whether the token at open begins a row after the VALUES of an INSERT.
+func (t *tree) isInsertedRow(open int) bool {
+	return t.parent[open] < 0 && t.clause[open] < 0 && t.is(open, "(") && t.is(open-1, "VALUES", ",")
+}
+
+// insertedColumns returns the columns to which an INSERT gives values.
+func (y *typer) insertedColumns() (columns []pgvalue.Column) {
+	table := y.written
 	if !y.is(table-1, "INTO") && !y.is(table-3, "INTO") {
 		return nil
 	}
-	columns, list := y.tables[y.name(table)], table+1
+	list := table + 1
 	if y.is(list, "AS") {
 		list += 2
 	}
 	if !y.is(list, "(") {
-		for _, c := range columns {
-			types = append(types, y.storedAs(c.Type))
-		}
-		return types
+		return y.tables[y.name(table)]
 	}
-	for _, item := range y.split(y.inside(list), ",") {
-		if len(types) == maxColumns {
-			break
-		}
-		types = append(types, y.storedAs(y.ofName(y.name(table), y.name(item.from))))
+	items := y.split(y.inside(list), ",")
+	for _, item := range items[:min(len(items), maxColumns)] {
+		c, _ := y.tables.column(y.name(table), y.name(item.from))
+		columns = append(columns, c)
 	}
-	return types
+	return columns
 }

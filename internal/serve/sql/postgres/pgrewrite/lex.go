@@ -2,7 +2,7 @@
 // SQLite's dialect, except for what drivers write by themselves: $1, casts with ::, arrays for ANY
 // and ALL, E” and dollar-quoted strings, and the schema public.
 //
-// Translated syntax keeps PostgreSQL's meaning, or is refused. Strings and parameters are
+// What both dialects can write keeps PostgreSQL's meaning, or is refused. Strings and parameters are
 // converted before the statement runs, so that SQLite can use its indexes. Other operands are
 // converted by SQL that the package puts around them.
 //

@@ -161,5 +161,17 @@ func (t *tree) filters(s span) bool {
 // endsCondition reports whether the token at i is no operator that binds more tightly than AND.
 func (t *tree) endsCondition(i int) bool {
 	return (t.at(i).Kind != sqltext.Other || t.is(i, ")", ",")) &&
-		!t.is(i, "IS", "ISNULL", "NOTNULL", "NOT", "IN", "BETWEEN", "LIKE", "GLOB", "REGEXP", "MATCH", "COLLATE")
+		!t.is(i, "IS", "ISNULL", "NOTNULL", "NOT", "IN", "BETWEEN", "LIKE", "ILIKE", "GLOB", "REGEXP", "MATCH", "COLLATE")
+}
+
+// isSubqueryValue reports whether s is a subquery that stands for one value, and may have more rows.
+func (y *typer) isSubqueryValue(s span) bool {
+	if !y.isGroup(s, "(") || y.is(s.from-1, "FROM", "JOIN", "IN", "ALL", "AS") || y.is(s.from-2, "FROM", "JOIN", "IN") && y.is(s.from-1, "(") {
+		return false
+	}
+	items := y.selected(y.inside(s.from))
+	isTable := y.is(s.from-1, ",") && y.is(y.clause[s.from], "FROM", "ON")
+	limit := y.find(y.inside(s.from), "LIMIT")
+	limited := limit >= 0 && y.at(limit+1).Text == "1" && y.is(limit+2, ")", "OFFSET")
+	return len(items) == 1 && !y.is(items[0].to-1, "*") && !isTable && !limited
 }

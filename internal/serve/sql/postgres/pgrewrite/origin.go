@@ -11,13 +11,12 @@ import (
 type origin uint8
 
 const (
-	fromJSON     origin = 1 << iota // ->>, which gives text in PostgreSQL
-	fromNumeric                     // a cast to numeric, or a parameter of that type
-	fromFloat                       // double precision; a constant such as 0.5 is not
-	fromArrow                       // ->, which gives JSON
-	fromJSONType                    // a cast to JSON, a parameter of that type, or an array
+	fromSum     origin = 1 << iota // a sum, which PostgreSQL widens
+	fromNumeric                    // numeric, also a constant such as 0.5
+	fromFloat                      // double precision
+	fromJSON                       // ->, an array, or the type JSON
 
-	wholeJSON = fromArrow | fromJSONType
+	fractional = fromNumeric | fromFloat
 )
 
 var originOfType = map[pgvalue.Type]origin{pgvalue.Numeric: fromNumeric, pgvalue.Float8: fromFloat}
@@ -41,41 +40,43 @@ func (y *typer) originOf(s span) origin { return remember(y, y.origins, s, y.fin
 func (y *typer) findOrigin(s span) (o origin) {
 	function, args := y.call(s)
 	parts := y.branches(s)
-	mask := ^origin(0)
 	switch t := y.of(s); {
-	case y.extracts(s):
+	case y.endsWithOperator(s, "->"), y.declaresJSON(s):
 		return fromJSON
-	case y.endsWithOperator(s, "->"):
-		return fromArrow
-	case y.declaresJSON(s):
-		return fromJSONType
 	case y.parameterAt(s) > 0:
 		return originOfType[y.valueType(s)]
 	case len(parts) > 0:
-	case t != pgvalue.Numeric && t != pgvalue.Float8:
-	case !y.isOperand(s), slices.Contains([]string{"sum", "avg", "abs", "round", "ceil", "ceiling", "floor", "trunc"}, function):
-		parts = args
-		if function == "" {
-			parts = y.split(s, arithmetics...)
-		}
-		mask = fromNumeric | fromFloat
+	case y.isColumn(s):
+		return originOfType[y.columnAt(s).Type]
+	case !t.IsNumber(), t == pgvalue.Bool:
+	case !y.isOperand(s):
+		parts = y.split(s, arithmetics...)
 	case function == "cast", function == "extract", y.find(s, "::") >= 0:
 		return originOfType[t]
-	case y.name(s.from) != "" && t == pgvalue.Float8:
+	case function == "sum", function == "avg", function == "abs", roundingFunctions[function]:
+		return resultOrigin(function, len(args), y.originOf(args[0]))
+	case t == pgvalue.Float8 && function == "":
+		return fromNumeric
+	case t == pgvalue.Float8:
 		return fromFloat
 	}
 	for _, part := range parts {
 		o |= y.originOf(part)
 	}
-	return o & mask
+	return o
 }
 
-// extracts reports whether the last operation of an expression is ->> or json_extract.
-func (y *typer) extracts(s span) bool {
-	if function, _ := y.call(s); function == "json_extract" {
-		return true
+// resultOrigin returns the origin of a function's result, given that of its first argument.
+func resultOrigin(function string, args int, o origin) origin {
+	switch {
+	case o&fractional != 0, function == "abs":
+		return o
+	case function == "sum":
+		return fromSum
+	case function == "avg", args > 1, o&fromSum != 0:
+		return fromNumeric
 	}
-	return y.endsWithOperator(s, "->>")
+	return fromFloat
 }
 
 // endsWithOperator reports whether this arrow is the last operation of an expression.
@@ -138,14 +139,19 @@ func (y *typer) define(items []span, query span) {
 // definitionsOf returns the expressions that the statement gives the name of this column.
 func (y *typer) definitionsOf(column span) []span {
 	name := y.name(column.to - 1)
-	if _, ok := y.tables.typeOf(y.name(column.to-3), name); ok && y.is(column.to-2, ".") {
+	if _, ok := y.tables.column(y.name(column.to-3), name); ok && y.is(column.to-2, ".") {
 		return nil
 	}
 	list := y.definitions[name]
 	if len(list) == 0 && len(y.columns[name]) == 0 {
 		list = y.results[name]
 	}
-	contains := func(s span) bool { return s.from <= column.from && column.to <= s.to }
+	contains := func(s span) bool {
+		if len(y.columns[name]) > 0 { // inside of the subquery, the name means the table's column
+			s = y.groupOf(s.from)
+		}
+		return s.from <= column.from && column.to <= s.to
+	}
 	return slices.DeleteFunc(slices.Clone(list), contains)
 }
 
@@ -160,16 +166,15 @@ func (y *typer) findValueType(s span) pgvalue.Type {
 		return t
 	}
 	parts := y.branches(s)
-	isJSON := func(part span) bool { return y.originOf(part)&fromJSON != 0 && y.valueType(part) == pgvalue.Unknown }
-	if y.commonType(slices.DeleteFunc(slices.Clone(parts), isJSON)) == pgvalue.Text {
-		return pgvalue.Text
-	}
 	t := y.commonType(parts)
 	if slices.ContainsFunc(parts, func(part span) bool { return y.checkString(part, t) != nil }) {
 		return pgvalue.Unknown
 	}
 	return t
 }
+
+// ownType is valueType, but Unknown for a value that gets the type of its place.
+func (y *typer) ownType(s span) pgvalue.Type { return y.commonType([]span{s}) }
 
 // commonType returns a type for all these expressions, except for those that adapt to their place.
 func (y *typer) commonType(exprs []span) pgvalue.Type {

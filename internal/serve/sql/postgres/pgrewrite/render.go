@@ -42,8 +42,12 @@ func (x *translation) isRemoved(i int) bool { return x.edits[i].replaced && x.ed
 // wrap puts an expression in the place of each @ of a template.
 func (x *translation) wrap(s span, template string) {
 	if template != "@" {
-		x.addWrapper(s.from, wrapper{to: s.to, rewrite: func(sql string) string { return fill(template, sql) }})
+		x.wrapWith(s, func(sql string) string { return fill(template, sql) })
 	}
+}
+
+func (x *translation) wrapWith(s span, rewrite func(sql string) string) {
+	x.addWrapper(s.from, wrapper{to: s.to, rewrite: rewrite})
 }
 
 func fill(template, sql string) string { return strings.ReplaceAll(template, "@", sql) }

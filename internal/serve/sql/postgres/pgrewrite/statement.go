@@ -1,6 +1,8 @@
 package pgrewrite
 
 import (
+	"cmp"
+	"regexp"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -12,14 +14,14 @@ import (
 // Schema has the columns of each table, in their order. Names are in lower case.
 type Schema map[string][]pgvalue.Column
 
-// typeOf returns the type of a column; false if there is no such column.
-func (s Schema) typeOf(table, column string) (pgvalue.Type, bool) {
+// column returns a column of a table; false if there is none.
+func (s Schema) column(table, name string) (pgvalue.Column, bool) {
 	for _, c := range s[table] {
-		if c.Name == column {
-			return c.Type, true
+		if c.Name == name {
+			return c, true
 		}
 	}
-	return pgvalue.Unknown, false
+	return pgvalue.Column{}, false
 }
 
 // Statement is a translated statement. Not safe for concurrent use.
@@ -28,9 +30,17 @@ type Statement struct {
 	Params    []pgvalue.Type // by number, from $1
 	Returning string         // of a write with RETURNING: a SELECT with the same columns
 
-	types *typer
-	names map[string]columnName
-	bound map[int]pgvalue.Cast
+	types   *typer
+	names   map[string]columnName
+	bound   map[int]binding
+	formats map[int]pgvalue.Type
+}
+
+// binding says how Bind converts a parameter.
+type binding struct {
+	cast      pgvalue.Cast
+	isPattern bool // of a LIKE
+	escape    string
 }
 
 // maxParameter is SQLite's highest parameter.
@@ -43,13 +53,13 @@ func Translate(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement,
 }
 
 // TranslateMerged is [Translate] for a read in the database merged. There times have PostgreSQL's
-// types and compare as times, and the result's columns have PostgreSQL's names, such as count.
+// types, and the result's columns have PostgreSQL's names, such as count.
 func TranslateMerged(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement, error) {
 	return newStatement(ts, schema, declared, true)
 }
 
 func newStatement(ts []Token, schema Schema, declared []pgvalue.Type, merged bool) (*Statement, error) {
-	x, err := translated(likeAsGlob(ts), schema, declared, merged)
+	x, err := translated(withLike(ts), schema, declared, merged)
 	if err != nil {
 		return nil, err
 	}
@@ -59,8 +69,8 @@ func newStatement(ts []Token, schema Schema, declared []pgvalue.Type, merged boo
 	if err != nil {
 		return nil, err
 	}
-	s := &Statement{SQL: x.render(span{0, len(ts)}), Params: x.params, types: x.typer, names: x.columnNames(), bound: x.bound}
-	if at, table := x.find(span{0, len(ts)}, "RETURNING"), x.target(); at >= 0 && table >= 0 {
+	s := &Statement{SQL: x.render(span{0, len(ts)}), Params: x.params, types: x.typer, names: x.columnNames(), bound: x.bound, formats: x.formats}
+	if at, table := x.find(span{0, len(ts)}, "RETURNING"), x.written; at >= 0 && table >= 0 {
 		s.Returning = "SELECT " + x.render(span{at + 1, len(ts)}) + " FROM " + x.render(span{table, table + 1})
 	}
 	if x.tooLarge {
@@ -81,7 +91,15 @@ func translated(ts []Token, schema Schema, declared []pgvalue.Type, merged bool)
 
 // Bind returns the argument for the parameter $n, given its value and the type with which it came.
 func (s *Statement) Bind(n int, v record.Value, t pgvalue.Type) (record.Value, error) {
-	return s.bound[n].Apply(v, t)
+	b := s.bound[n]
+	if b.cast.Type == pgvalue.Unknown && t == pgvalue.Int8 {
+		b.cast.Type = t // it refuses a fraction
+	}
+	v, err := b.cast.Apply(v, t)
+	if err == nil && b.isPattern && v.Type == record.Text {
+		v.Data, err = toGlob(v.Data, b.escape)
+	}
+	return v, cmp.Or(err, checkFormat(v, s.formats[n]))
 }
 
 // Params returns the types of the parameters of a statement that is not translated. Only casts tell them.
@@ -119,18 +137,18 @@ func ReadsTables(ts []Token) bool {
 // from what the client wrote.
 type translation struct {
 	*typer
-	writes   bool
-	edits    []edit // one for each token
-	params   []pgvalue.Type
-	bound    map[int]pgvalue.Cast // for each parameter, the cast that all its uses have; Bind applies it
-	madeText map[span]bool        // by jsonAsText
+	edits   []edit // one for each token
+	params  []pgvalue.Type
+	bound   map[int]binding      // for each parameter, the conversion that all its uses have
+	formats map[int]pgvalue.Type // the parameters that must be JSON, a UUID or a time
+	united  map[int]bool         // the groups, by their start, in which a UNION or EXCEPT has been seen
 
 	rewritten int // bytes that the wrappers have produced
 	tooLarge  bool
 }
 
 func newTranslation(y *typer) *translation {
-	return &translation{typer: y, writes: y.target() >= 0, edits: make([]edit, len(y.ts)), bound: map[int]pgvalue.Cast{}, madeText: map[span]bool{}}
+	return &translation{typer: y, edits: make([]edit, len(y.ts)), bound: map[int]binding{}, formats: map[int]pgvalue.Type{}, united: map[int]bool{}}
 }
 
 // translate makes all edits. Parameters come first, because all uses of one decide its type.
@@ -141,41 +159,55 @@ func (x *translation) translate() (err error) {
 		}
 	}
 	for i := 0; i < len(x.ts) && err == nil; i++ {
-		err = x.token(i)
+		err = cmp.Or(x.token(i), x.operand(i))
 	}
-	for i := 0; i < len(x.ts) && err == nil; i++ { // after the casts, because it wraps them
-		if x.is(i, arithmetics...) {
-			x.checkArithmetic(i)
-		}
-	}
-	for i, item := range x.insertedItems {
-		if x.inserted[i] == pgvalue.Text {
-			x.jsonAsText(item)
+	for i := 0; i < len(x.ts) && err == nil; i++ { // after the casts, because these wrap them
+		switch {
+		case x.computes(i):
+			err = x.arithmeticOperands(i)
+		case x.is(i, "LIKE"):
+			err = x.like(i)
 		}
 	}
 	for i := 0; i < len(x.compared) && err == nil; i++ {
 		err = x.compare(x.compared[i])
-		if err == nil && x.merged {
-			err = x.compareTimes(x.compared[i])
+	}
+	for i := 0; i < len(x.ts) && err == nil; i++ { // last, because NULLS LAST must follow all of its term
+		if x.is(i, "BY") && x.is(i-1, "ORDER", "GROUP", "PARTITION") {
+			err = x.order(i)
 		}
 	}
-	return err
+	return cmp.Or(err, x.assignInserted(), x.checkSubqueries())
+}
+
+// operand translates the operand that ends with the token at i.
+func (x *translation) operand(i int) error {
+	s := span{x.starts[i], i + 1}
+	switch {
+	case s.from > i, x.is(s.to, "FILTER", "OVER"):
+		return nil
+	case x.ends[s.from] == s.to && x.isCondition(s) && x.ownType(s) == pgvalue.Text:
+		return errMismatch(pgvalue.Text, pgvalue.Bool)
+	case x.isSubqueryValue(s):
+		x.wrap(s, oneRow)
+	}
+	return x.function(s)
 }
 
 // token translates the token at i, unless it was replaced with an earlier one.
 func (x *translation) token(i int) error {
-	for _, s := range x.textOperands(i) {
-		x.jsonAsText(s)
-	}
-	if s := (span{i, i + 1}); x.isValue(s) {
-		if err := x.checkPlace(s); err != nil {
-			return err
-		}
-	}
 	switch t := x.ts[i]; {
 	case x.edits[i].replaced:
-	case t.Is("/"), t.Is("%"):
-		x.divide(i)
+	case x.computes(i):
+		x.arithmeticResult(i)
+	case t.Is("->>"):
+		x.jsonAsText(i)
+	case t.Is("ILIKE"):
+		return sqlstate.NotSupported.Errorf("ILIKE is not supported").WithHint("Write lower(a) LIKE lower(b).")
+	case t.Is("UNION"), t.Is("EXCEPT"):
+		x.united[x.parent[i]] = true
+	case t.Is("INTERSECT") && x.united[x.parent[i]]: // in PostgreSQL it binds more tightly
+		return sqlstate.NotSupported.Errorf("INTERSECT cannot follow UNION or EXCEPT").WithHint("Put one of them in a subquery.")
 	case t.Is("||"):
 		return x.checkConcatenation(i)
 	case t.Is("extract") && x.is(i+1, "(") && x.is(i+3, "FROM"):
@@ -207,18 +239,6 @@ func (x *translation) token(i int) error {
 // Backquote quotes a name so that it stays a name. SQLite takes an unknown name in double quotes for a string.
 func Backquote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
-// checkPlace refuses text in a condition or in arithmetic, where SQLite would read it as 0.
-func (x *translation) checkPlace(value span) error {
-	switch {
-	case x.isCondition(value):
-		return x.require(value, pgvalue.Bool)
-	case x.casts(value.to):
-	case (x.is(value.from-1, arithmetics...) || x.is(value.to, arithmetics...)) && x.expected(value, 0) == pgvalue.Numeric:
-		return x.require(value, pgvalue.Numeric)
-	}
-	return nil
-}
-
 func isText(t Token) bool { return t.Kind == sqltext.String && t.Text[0] == '\'' }
 
 func (x *translation) parameter(i int) error {
@@ -233,11 +253,16 @@ func (x *translation) parameter(i int) error {
 	if t := x.expected(span{i, i + 1}, 0); t == pgvalue.Text || x.params[n-1] == pgvalue.Unknown {
 		x.params[n-1] = t // of several uses text wins, because it loses nothing
 	}
-	cast := x.castOf(span{i, i + 1})
-	if earlier, ok := x.bound[n]; ok && earlier != cast {
-		cast = pgvalue.Cast{}
+	b := binding{cast: x.castOf(span{i, i + 1})}
+	if x.is(i-1, "LIKE") {
+		p := x.patternAfter(i - 1)
+		b.isPattern = p.value
+		b.escape = p.escape
 	}
-	x.bound[n] = cast
+	if earlier, ok := x.bound[n]; ok && earlier != b {
+		b = binding{}
+	}
+	x.bound[n] = b
 	x.replace(i, "?"+text[1:])
 	return nil
 }
@@ -248,21 +273,28 @@ func (x *translation) literal(i int) error {
 	if x.ts[i].End-x.ts[i].Pos < 2 || !strings.HasSuffix(x.ts[i].Text, "'") {
 		return errOpenString
 	}
-	if cast := x.castOf(span{i, i + 1}); cast.Type != pgvalue.Unknown {
+	if cast := x.castOf(span{i, i + 1}); cast.Type == pgvalue.Timestamp && hasZone.MatchString(x.ts[i].Text) {
+		return sqlstate.NotSupported.Errorf("a timestamp has no zone").WithHint("Cast it to timestamptz.")
+	} else if cast.Type != pgvalue.Unknown {
 		return x.castString(i, cast)
 	}
 	t := x.expected(span{i, i + 1}, 0)
 	text := x.ts[i].Ident()
-	if t == pgvalue.Unknown || t == pgvalue.Text || t == pgvalue.Bytea && !strings.HasPrefix(text, `\x`) {
+	if t == pgvalue.Unknown || t == pgvalue.Text {
 		return nil
 	}
-	v, err := pgvalue.FromText(t, text)
-	if err != nil && (v.Type != record.Text || t.Element() != pgvalue.Unknown) { // else it stays text, as a column of SQLite allows
-		return err
+	switch err := x.castString(i, pgvalue.Cast{Type: t}); {
+	case err == nil, t.IsTime(): // see compareTimes
+		return nil
+	case t.IsNumber() && x.checkString(span{i, i + 1}, pgvalue.Timestamp) == nil:
+		return pgvalue.ErrTimeForInteger
+	default:
+		return sqlstate.BadText.Errorf("%.40q is not a valid %v", text, t).WithHint("To compare a column as text, cast it, as in n::text = 'two'.")
 	}
-	x.setValue(i, v)
-	return nil
 }
+
+// hasZone matches a time with a zone other than UTC.
+var hasZone = regexp.MustCompile(`:.*[+-][0:]*[1-9]`)
 
 // castString replaces the string at i by the result of a cast.
 func (x *translation) castString(i int, c pgvalue.Cast) error {

@@ -30,22 +30,10 @@ func toTimestamp(number string) string {
 		" WHEN typeof(@) = 'text' THEN @ ELSE " + number + " END"
 }
 
-// checkArithmetic makes the operator at i fail for a time, which SQLite would read as its year, and
-// for a JSON list or object, which it would read as 0.
-func (x *translation) checkArithmetic(i int) {
-	left := x.chainBefore(i, "->", "->>", "||")
-	if left.from == i { // a sign, or the star of SELECT *
-		return
-	}
-	for _, s := range []span{left, x.chainAfter(i, "->", "->>", "||")} {
-		function, _ := x.call(s)
-		switch t := x.valueType(s); {
-		case x.originOf(s)&wholeJSON != 0:
-			x.wrap(s, checkNoContainer)
-		case t.IsTime(), t == pgvalue.Text && x.isColumn(s), function == "date", function == "datetime":
-			x.wrap(s, checkNoTime)
-		}
-	}
+// computesTime reports whether s is a call of SQLite's that gives a time as text.
+func (t *tree) computesTime(s span) bool {
+	function, _ := t.call(s)
+	return function == "date" || function == "datetime"
 }
 
 // extract translates the extract(epoch FROM …) that starts at i.
@@ -71,7 +59,7 @@ func (x *translation) compareTimes(c comparison) error {
 		return nil
 	case has(isNumber):
 		for _, s := range operands {
-			if c.ordered && isTime(s) {
+			if isTime(s) {
 				x.wrap(s, checkNoTime)
 			}
 		}
@@ -90,6 +78,7 @@ func (x *translation) compareTimes(c comparison) error {
 	if has(x.givesText) {
 		template = toTimestamp(fail(notTimeText))
 	}
+	x.narrowTimes(c)
 	for _, s := range operands {
 		switch {
 		case c.array && s != c.left:
@@ -101,6 +90,28 @@ func (x *translation) compareTimes(c comparison) error {
 		}
 	}
 	return nil
+}
+
+// narrowTimes puts a range of days before the comparison of a column with a time. The range compares
+// text, so an index serves it. It is wide enough for any zone, and includes the numbers, which fail.
+func (x *translation) narrowTimes(c comparison) {
+	low := c.rights[0]
+	high := c.rights[len(c.rights)-1]
+	whole := span{c.left.from, high.to}
+	operator := c.left.to
+	if !x.isColumn(c.left) || !x.givesText(low) || !x.givesText(high) || c.array || !x.filters(whole) || x.parent[whole.from] != x.parent[high.from] {
+		return
+	}
+	x.wrapWith(whole, func(sql string) string {
+		column := x.renderName(c.left)
+		if x.is(operator, "=", "<", "<=", "BETWEEN") {
+			sql = column + " < coalesce(date(substr(" + x.render(high) + ", 1, 10), '+3 days'), x'') AND " + sql
+		}
+		if x.is(operator, "=", ">", ">=", "BETWEEN") {
+			sql = "(" + column + " < '' OR " + column + " >= coalesce(date(substr(" + x.render(low) + ", 1, 10), '-2 days'), '')) AND " + sql
+		}
+		return "(" + sql + ")"
+	})
 }
 
 // joinsEqualTypes reports whether c tests two columns of one type for equality. With a conversion,

@@ -64,7 +64,7 @@ func (t *tree) findClauses() {
 			t.clause[i] = t.clause[t.match[i]]
 		case t.parent[i] == i-1:
 			t.clause[i] = -1
-		case t.is(i-1, "SELECT", "SET", "ON", "WHERE", "HAVING", "BY", "RETURNING"):
+		case t.is(i-1, "SELECT", "SET", "ON", "WHERE", "HAVING", "BY", "RETURNING"), BeginsFrom(t.ts, i-1):
 			t.clause[i] = i - 1
 		default:
 			t.clause[i] = t.clause[i-1]
@@ -141,6 +141,14 @@ func (t *tree) split(s span, words ...string) (parts []span) {
 
 // inside returns the content of the group that starts at i.
 func (t *tree) inside(i int) span { return span{i + 1, t.match[i]} }
+
+// groupOf returns the content of the group that the token at i is in, or else the whole statement.
+func (t *tree) groupOf(i int) span {
+	if t.parent[i] < 0 {
+		return span{0, len(t.ts)}
+	}
+	return t.inside(t.parent[i])
+}
 
 func (t *tree) beginsSelect(i int) bool { return t.is(i, "SELECT", "WITH", "VALUES") }
 

@@ -19,8 +19,12 @@ type typer struct {
 	aliases map[string][]span         // the expressions of the columns of subqueries, by their names
 	results map[string][]span         // the same for the statement's own columns, which all others hide
 
-	inserted      []pgvalue.Type // of the columns of an INSERT
-	insertedItems []span         // the columns of its SELECT
+	declarations map[string]pgvalue.Column // the columns on which all these tables agree
+	written      int                       // see target
+	addsNulls    bool                      // see mayAddNulls
+
+	inserted      []pgvalue.Column // the columns of an INSERT
+	insertedItems []span           // the columns of its SELECT
 
 	declared    []pgvalue.Type    // the types that the client gave its parameters
 	definitions map[string][]span // like aliases, with all parts of a UNION and the names of WITH t(a, b)
@@ -40,17 +44,18 @@ func newTyper(t *tree, all Schema, declared []pgvalue.Type, merged bool) *typer 
 		aliases: map[string][]span{}, results: map[string][]span{}, known: map[span]pgvalue.Type{},
 		declared: declared, definitions: map[string][]span{}, places: map[span]pgvalue.Type{},
 		valueTypes: map[span]pgvalue.Type{}, origins: map[span]origin{},
+		declarations: map[string]pgvalue.Column{}, written: t.target(), addsNulls: t.mayAddNulls(),
 	}
 	for i := range t.ts {
 		switch name := t.name(i); {
 		case all[name] != nil:
 			y.addTable(i, all[name])
 		case name == "json_each", name == "json_tree":
-			y.addColumn("key", pgvalue.Unknown)
-			y.addColumn("value", pgvalue.Unknown)
+			y.addColumn(pgvalue.Column{Name: "key"})
+			y.addColumn(pgvalue.Column{Name: "value"})
 		case t.is(i, "(") && t.is(t.match[i]+1, "AS") && t.is(t.match[i]+2, "(", "NOT", "MATERIALIZED"): // WITH t(a, b) AS (…)
 			for _, item := range t.split(t.inside(i), ",") {
-				y.addColumn(t.name(item.from), pgvalue.Unknown)
+				y.addColumn(pgvalue.Column{Name: t.name(item.from)})
 			}
 			if body := t.find(span{t.match[i] + 2, min(t.match[i]+5, len(t.ts))}, "("); body >= 0 {
 				y.define(t.split(t.inside(i), ","), t.inside(body))
@@ -62,9 +67,12 @@ func newTyper(t *tree, all Schema, declared []pgvalue.Type, merged bool) *typer 
 		}
 	}
 	y.addAliases(y.results, span{0, len(t.ts)})
-	if y.inserted = y.insertedTypes(); y.inserted != nil {
+	if y.inserted = y.insertedColumns(); y.inserted != nil {
 		items := y.selected(span{0, len(t.ts)})
 		for _, item := range items[:min(len(items), len(y.inserted))] {
+			if y.is(item.to-1, "*") { // it stands for an unknown number of columns
+				break
+			}
 			y.insertedItems = append(y.insertedItems, y.withoutAlias(item))
 		}
 	}
@@ -84,7 +92,7 @@ func (y *typer) dropAnalysis() {
 func (y *typer) addTable(i int, columns []pgvalue.Column) {
 	if y.tables[y.name(i)] == nil {
 		for _, c := range columns {
-			y.addColumn(c.Name, c.Type)
+			y.addColumn(c)
 		}
 	}
 	y.tables[y.name(i)] = columns
@@ -96,10 +104,34 @@ func (y *typer) addTable(i int, columns []pgvalue.Column) {
 	}
 }
 
-func (y *typer) addColumn(name string, t pgvalue.Type) {
-	if !slices.Contains(y.columns[name], t) {
-		y.columns[name] = append(y.columns[name], t)
+func (y *typer) addColumn(c pgvalue.Column) {
+	if !slices.Contains(y.columns[c.Name], c.Type) {
+		y.columns[c.Name] = append(y.columns[c.Name], c.Type)
 	}
+	if other, ok := y.declarations[c.Name]; ok && other != c {
+		c = pgvalue.Column{Name: c.Name, Type: common(y.columns[c.Name])}
+	}
+	y.declarations[c.Name] = c
+}
+
+// columnAt returns the declaration of the table's column that s is; the zero value if it is none.
+func (y *typer) columnAt(s span) pgvalue.Column {
+	if !y.isColumn(s) {
+		return pgvalue.Column{}
+	}
+	name := y.name(s.to - 1)
+	table := ""
+	if y.is(s.to-2, ".") {
+		table = y.name(s.to - 3)
+	} else if y.is(y.clause[s.from], "SET") && y.is(s.to, "=") {
+		table = y.name(y.written)
+	}
+	if c, ok := y.tables.column(table, name); ok {
+		return c
+	}
+	c := y.declarations[name]
+	c.NotNull = c.NotNull && len(y.aliases[name])+len(y.results[name]) == 0
+	return c
 }
 
 // addAliases adds the named columns of the first SELECT in s.
@@ -167,8 +199,8 @@ func (y *typer) ofResult(names []string) []pgvalue.Type {
 
 // ofName returns the type of a column. Table is empty if the statement names none.
 func (y *typer) ofName(table, column string) pgvalue.Type {
-	if t, ok := y.tables.typeOf(table, column); ok {
-		return t
+	if c, ok := y.tables.column(table, column); ok {
+		return c.Type
 	}
 	types := slices.Clone(y.columns[column])
 	aliases := y.aliases
@@ -237,11 +269,9 @@ func (y *typer) ofOperators(s span) pgvalue.Type {
 		return pgvalue.Bool
 	case y.find(s, "&", "|", "<<", ">>", "~") >= 0:
 		return pgvalue.Int8
-	case y.find(s, arithmetics...) >= 0 && !y.extracts(s) && !y.endsWithOperator(s, "->"):
+	case y.find(s, arithmetics...) >= 0 && !y.endsWithOperator(s, "->>") && !y.endsWithOperator(s, "->"):
 		return arithmetic(y.ofAll(y.split(s, arithmetics...)))
-	case y.find(s, "->>") >= 0 && y.find(s, "||") < 0:
-		return pgvalue.Unknown
-	case y.find(s, "||", "->") >= 0:
+	case y.find(s, "||", "->", "->>") >= 0:
 		return pgvalue.Text
 	}
 	if parts := y.split(s, "::"); len(parts) > 1 {

@@ -8,8 +8,6 @@ import (
 	"time"
 	"uuid"
 
-	"github.com/jackc/pgx/v5/pgtype"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
@@ -19,6 +17,9 @@ type Cast struct {
 	Type  Type
 	Sized bool // Size is set
 	Size  int  // the most characters of a text, or the decimal places of a numeric or timestamp
+
+	// A number must be at least -Limit, and less than Limit. Zero means no limit.
+	Limit float64
 }
 
 // Apply converts a value of a type as PostgreSQL does.
@@ -40,7 +41,13 @@ func (c Cast) Apply(v record.Value, from Type) (_ record.Value, err error) {
 			return v, err
 		}
 	}
-	return c.restrict(v)
+	if v, err = c.restrict(v); err != nil {
+		return v, err
+	}
+	if n := float64(v.Int) + v.Real; c.Limit > 0 && (n < -c.Limit || n >= c.Limit) {
+		return v, sqlstate.OutOfRange.Errorf("%s is out of range for its type", AppendText(nil, Numeric, v)).WithHint("Cast it to bigint or numeric.")
+	}
+	return v, nil
 }
 
 func (t Type) isArray() bool {
@@ -70,8 +77,9 @@ func (c Cast) restrict(v record.Value) (record.Value, error) {
 		return record.Int(int64(v.Real)), nil
 	case c.Type == JSON && !json.Valid([]byte(v.Data)):
 		return v, sqlstate.BadText.Errorf("%.40q is not valid JSON", v.Data)
-	case c.Type == pgtype.UUIDOID && !isUUID(v.Data):
-		return v, sqlstate.BadText.Errorf("%.40q is not a valid UUID", v.Data)
+	case c.Type == UUID && !isUUID(v.Data):
+		return v, sqlstate.BadText.Errorf("%.40q is not a UUID in lower case with hyphens", v.Data).
+			WithHint("UUIDs compare as text, so they need one spelling. If a column holds other text, compare it as in id::text = 'A1'.")
 	case c.Sized && c.Type == Numeric && v.Type == record.Real:
 		// Round the decimal digits. In binary, 2.675 is a little less than that.
 		if exact, ok := new(big.Rat).SetString(strconv.FormatFloat(v.Real, 'g', -1, 64)); ok {
@@ -86,6 +94,6 @@ func (c Cast) restrict(v record.Value) (record.Value, error) {
 }
 
 func isUUID(text string) bool {
-	_, err := uuid.Parse(text)
-	return err == nil
+	id, err := uuid.Parse(text)
+	return err == nil && id.String() == text
 }

@@ -35,16 +35,37 @@ const (
 // JSON is the type of casts to json and jsonb.
 const JSON Type = pgtype.JSONOID
 
+// UUID is the type of casts to uuid.
+const UUID Type = pgtype.UUIDOID
+
 // JSONB is a type that only parameters have.
 const JSONB Type = pgtype.JSONBOID
 
 // anyArray is an array whose elements have an unknown type.
 const anyArray Type = 2277
 
-// Column is a column of a result.
+// Column is a column of a result or a table.
 type Column struct {
 	Name string
 	Type Type
+
+	// Only a table's columns have these.
+	Format  Type // JSON, UUID or a time, if the column declares one; SQLite keeps these as text
+	NotNull bool
+}
+
+// Declared returns the column of a table that has this declared type.
+func Declared(name, declared string) Column {
+	c := Column{Name: name, Type: OfColumn(declared)}
+	if t, _ := Named(declared); t == JSON || t == UUID {
+		c.Format = t
+	} else if c.Type.IsTime() {
+		c.Format = c.Type
+	}
+	if c.Format == UUID || strings.EqualFold(declared, "string") { // so that a parameter such as 0012 stays text
+		c.Type = Text
+	}
+	return c
 }
 
 // OfDeclared returns the type for the declared type of a column of SQLite. It follows SQLite's

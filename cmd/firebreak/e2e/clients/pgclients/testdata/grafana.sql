@@ -22,4 +22,4 @@ SELECT name, COUNT(legs) FROM pets WHERE kilos > 3 GROUP BY name ORDER BY name A
 -- The macros $__unixEpochGroupAlias(since / 1000, '1m') and $__unixEpochFilter(since / 1000).
 SELECT floor((since / 1000)/60)*60 AS "time", count(*) AS failing FROM fleet_health
 WHERE status = 'failing' AND since / 1000 >= 1700000000 AND since / 1000 <= 9700000000 GROUP BY 1
--- matches: ^time\|failing, \d{10}\|1$
+-- matches: ^time\|failing, \d\.\d+e\+09\|1$
