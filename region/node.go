@@ -283,10 +283,7 @@ func (n *Node) ready() error {
 	if err := n.schemaFiles.Pending(); err != nil {
 		return err
 	}
-	if err := n.db.WriteError(); errors.Is(err, sqlite.ErrOverdue) {
-		return err
-	}
-	return n.db.Failed()
+	return cmp.Or(n.db.Failed(), n.db.Overdue())
 }
 
 // close closes everything that is open, in reverse order.

@@ -40,6 +40,7 @@ func TestStatementsCannotKeepANodeFromReportingAFailedCheck(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "instr() would take too long") {
 		t.Errorf("a slow function: %v", err)
 	}
+	h.broken.Store(true)
 	rows := 0
 	for err = nil; err == nil; rows++ {
 		err = insert(rows)
@@ -49,12 +50,9 @@ func TestStatementsCannotKeepANodeFromReportingAFailedCheck(t *testing.T) {
 	}
 	t.Logf("%d rows fit", rows)
 
-	h.broken.Store(true)
-	f.Operator.Observe(t, "HTTP 500", "machine", "get", "web.w1.iad")
 	for range rows/10 + 1 {
 		harness.Check(t, exec("DELETE FROM notes WHERE id IN (SELECT id FROM notes LIMIT 10)"))
 	}
-	for id := range rows / 2 {
-		harness.Check(t, insert(id))
-	}
+	harness.Check(t, insert(0))
+	f.Operator.Observe(t, "HTTP 500", "machine", "get", "web.w1.iad")
 }

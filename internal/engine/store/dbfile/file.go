@@ -45,7 +45,6 @@ type File struct {
 	sync    logSync
 	timer   syncTimer
 	refused atomic.Pointer[writeFailure] // nil if the latest write was committed
-	Overdue atomic.Bool                  // set by the holder of the write lock: see ErrOverdue
 	opened  files
 	Unclean bool          // the file was not closed properly, and CheckServing has to check it
 	stopped chan struct{} // closed by Stop

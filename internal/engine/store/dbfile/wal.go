@@ -152,8 +152,12 @@ func (k *Log) WaitRemote(ctx context.Context) error {
 }
 
 // WaitLocal is called before a write of this node. It waits for a checkpoint that has fallen far
-// behind, but not for long.
-func (k *Log) WaitLocal() {
+// behind, but not for long. SQL also pauses while the log has a quarter of its room: on a small disk,
+// a burst would fill the rest before the process that makes backups lets the log start over.
+func (k *Log) WaitLocal(sql bool) {
+	if sql && k.used.Load() > max(k.room.Load()/4, walIdle) {
+		time.Sleep(pauseLimit)
+	}
 	done := k.behind(k.scaled(walLocal, 4))
 	if done == nil {
 		return

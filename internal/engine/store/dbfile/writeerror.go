@@ -28,14 +28,8 @@ func (f *File) recordWriteError(err error) {
 // Committed must be called after each commit that succeeded.
 func (f *File) Committed() { f.refused.Store(nil) }
 
-// ErrOverdue says that a user's statement cannot be interrupted, so that no other write can run.
-var ErrOverdue = errors.New("a statement holds the write lock beyond its time limit (restart the node to end it)")
-
-// WriteError returns why the disk refused the latest write, or ErrOverdue, or nil.
+// WriteError returns why the disk refused the latest write, or nil.
 func (f *File) WriteError() error {
-	if f.Overdue.Load() {
-		return ErrOverdue
-	}
 	if w := f.refused.Load(); w != nil && time.Since(w.at) < remembered {
 		return w.err
 	}

@@ -12,9 +12,6 @@ type (
 // ErrDamaged is one of the ends of a store: see [DB.Failed].
 var ErrDamaged = dbfile.ErrDamaged
 
-// ErrOverdue is a result of [DB.WriteError].
-var ErrOverdue = dbfile.ErrOverdue
-
 // MustEnd reports whether err is one after which a process has to end, and to be
 // started again.
 func MustEnd(err error) bool { return dbfile.MustEnd(err) }

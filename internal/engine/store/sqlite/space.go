@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/mattn/go-sqlite3"
 
@@ -32,8 +33,8 @@ func (x *tx) limitSpace(s Statement, run func() error) error {
 	if x.db.file.Log.Room() > ampleRoom || deletes(s) {
 		return limitMemory(memory, run)
 	}
-	before, err := dbfile.Number(x.c, "PRAGMA max_page_count")
-	if err == nil && x.maxPages == 0 {
+	var err error
+	if x.maxPages == 0 {
 		x.maxPages, err = x.allowedPages()
 	}
 	if err == nil {
@@ -46,7 +47,7 @@ func (x *tx) limitSpace(s Statement, run func() error) error {
 	if e, ok := errors.AsType[sqlite3.Error](err); ok && e.Code == sqlite3.ErrFull && mount.SpaceOf(x.db.cfg.Path).Free > 0 {
 		err = ErrNearlyFull // the node can still write, so this is no failure of the disk
 	}
-	return cmp.Or(x.limitPages(before), err)
+	return cmp.Or(x.limitPages(math.MaxUint32-1), err)
 }
 
 // deletes reports whether a statement only deletes. Even that may split a page.

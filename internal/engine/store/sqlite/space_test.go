@@ -20,7 +20,7 @@ func TestAFullDiskLeavesRoomForDeletes(t *testing.T) {
 		size, batch         int
 	}{
 		{"large rows", "notes", "(id, body) SELECT ?1 || value", 30_000, 1},
-		{"small rows", "notes", "(id, body) SELECT value || ?1", 200, 100},
+		{"small rows", "notes", "(id, body) SELECT value || ?1", 600, 100},
 		{"owned rows", "machines", "(worker, id, app) SELECT 'w1', ?1 || value", 2000, 20},
 		{"local rows", "scratch", "(id, v) SELECT ?1 + value", 500_000, 1},
 	} {

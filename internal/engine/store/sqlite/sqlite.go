@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -37,6 +38,7 @@ type DB struct {
 	storm    throttle.Storm
 	writes   loadMeter
 	delayLog rate.Sometimes
+	overdue  atomic.Bool
 
 	transaction chan struct{} // has an element while a Transaction holds the write lock, or waits for it
 
@@ -81,7 +83,7 @@ func (db *DB) SlowestSync() time.Duration { return db.file.SlowestSync() }
 // WriteError returns why the disk refused the latest write, local or of a peer. It returns nil
 // after a commit, or after 15 seconds without a write. It returns [ErrOverdue] while a
 // statement blocks all writes. It takes no lock.
-func (db *DB) WriteError() error { return db.file.WriteError() }
+func (db *DB) WriteError() error { return cmp.Or(db.Overdue(), db.file.WriteError()) }
 
 // FileBytes returns the size of the database's file and its write-ahead log.
 func (db *DB) FileBytes() (size uint64) {

@@ -2,12 +2,12 @@ package sqlite
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 )
 
@@ -21,6 +21,17 @@ const (
 	// overdueAfter is how long an interrupted request may go on until the store says that it cannot write.
 	overdueAfter = 3 * time.Second
 )
+
+// ErrOverdue says that a user's statement cannot be interrupted, so that no other write can run.
+var ErrOverdue = errors.New("a statement holds the write lock beyond its time limit (restart the node to end it)")
+
+// Overdue returns ErrOverdue while a statement blocks all writes, and else nil.
+func (db *DB) Overdue() error {
+	if db.overdue.Load() {
+		return ErrOverdue
+	}
+	return nil
+}
 
 // limitTime returns a context that ends when the current request has run for too long. Its cause
 // says which limit that was. Timeout is the caller's own limit; zero means none. The caller holds
@@ -47,8 +58,8 @@ func (db *DB) limitTime(ctx context.Context, timeout time.Duration) (_ context.C
 		}
 		switch written := state.Logged() - before; {
 		case interrupted:
-			db.file.Overdue.Store(true)
-			db.cfg.Logger.Error("cannot write", "err", dbfile.ErrOverdue, "client", throttle.Client(ctx))
+			db.overdue.Store(true)
+			db.cfg.Logger.Error("cannot write", "err", ErrOverdue, "client", throttle.Client(ctx))
 			return
 		case written > maxRowWrites:
 			cancel(store.ErrTooManyRows)
@@ -68,7 +79,7 @@ func (db *DB) limitTime(ctx context.Context, timeout time.Duration) (_ context.C
 		defer mu.Unlock()
 		stopped = true
 		timer.Stop()
-		db.file.Overdue.Store(false)
+		db.overdue.Store(false)
 		cancel(nil)
 	}
 }
