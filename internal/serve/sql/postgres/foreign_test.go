@@ -14,13 +14,15 @@ func TestPostgreSQLReadsThePortAsAForeignServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL")
 	}
-	p := serveNode(t)
-	p.connect().run("INSERT INTO things VALUES ('a', 1, 0.5, x'00ff', 1, NULL, 7)")
+	cfg := nodeOf(openDB(t, 0))
+	cfg.Token = "secret" // the server may run as another user
+	p := serve(t, cfg)
+	p.connect("password=secret").run("INSERT INTO things VALUES ('a', 1, 0.5, x'00ff', 1, NULL, 7)")
 	_, number, _ := net.SplitHostPort(p.addr)
 	conn, err := pgx.Connect(t.Context(), startPostgreSQL(t, `CREATE EXTENSION postgres_fdw;
 		CREATE SERVER node FOREIGN DATA WRAPPER postgres_fdw
 			OPTIONS (host '127.0.0.1', port '`+number+`', fetch_size '1', options '-c statement_timeout=1min');
-		CREATE USER MAPPING FOR PUBLIC SERVER node;
+		CREATE USER MAPPING FOR PUBLIC SERVER node OPTIONS (password 'secret');
 		IMPORT FOREIGN SCHEMA public FROM SERVER node INTO public`))
 	if err != nil {
 		t.Fatal(err)
