@@ -64,7 +64,7 @@ func TestACheckCannotHoldTheWriteLock(t *testing.T) {
 // Without a loop, SQLite itself would notice the interrupt only after all calls, which take minutes.
 func TestTheTimeLimitHoldsBetweenTheCallsOfOneExpression(t *testing.T) {
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Limits: sqlite.Limits{Exec: 100 * time.Millisecond, Time: 100 * time.Millisecond}})
-	calls := "CASE" + strings.Repeat(" WHEN length(randomblob(16000000)) = 0 THEN 1", 20_000) + " END"
+	calls := "CASE" + strings.Repeat(" WHEN length(randomblob(16000000)) = 0 THEN 1", 10_000) + " END"
 	_, _, err := execute(db, t, "INSERT INTO scratch (v) VALUES ("+calls+")")
 	for _, err := range []error{err, queryErr(t, db, "SELECT "+calls)} {
 		if l, ok := errors.AsType[*sqlite.LimitError](err); !ok || l.What != "time" {
