@@ -91,9 +91,9 @@ func TestAWrongWriteIsRefusedAndItsRemedyWorks(t *testing.T) {
 		{condition: "%s < %s", wrong: [2]any{"since", "'1/1/2026'"}, right: [2]any{"CAST(since AS TEXT)", "'1/1/2026'"}, reads: true},
 		{condition: "%s < %s", wrong: [2]any{"since", "?"}, right: [2]any{"CAST(since AS TEXT)", "?"}, args: []any{""}},
 		{condition: "%s NOT IN (%s)", wrong: [2]any{"since", "'2026-12-20 10:00'"}, right: [2]any{"since", "unixepoch('2026-12-20 10:00') * 1000"}, reads: true},
-		{condition: "%s < %s", wrong: [2]any{"at", "'2026-12-20T06:00:00Z'"}, right: [2]any{"julianday(at, 'auto')", "julianday('2026-12-20T06:00:00Z', 'auto')"}},
-		{condition: "%s < %s", wrong: [2]any{"unix", "datetime('2026-01-31')"}, right: [2]any{"julianday(unix, 'auto')", "julianday(datetime('2026-01-31'), 'auto')"}},
-		{condition: "%s > %s", wrong: [2]any{"at", "unixepoch('2027-01-31') - 60"}, right: [2]any{"julianday(at, 'auto')", "julianday(unixepoch('2027-01-31') - 60, 'auto')"}},
+		{condition: "%s < %s", wrong: [2]any{"at", "'2026-12-20T06:00:00Z'"}, right: [2]any{"julianday(at, 'auto')", "julianday('2026-12-20T06:00:00Z', 'auto')"}, reads: true},
+		{condition: "%s < %s", wrong: [2]any{"unix", "datetime('2026-01-31')"}, right: [2]any{"julianday(unix, 'auto')", "julianday(datetime('2026-01-31'), 'auto')"}, reads: true},
+		{condition: "%s > %s", wrong: [2]any{"at", "unixepoch('2027-01-31') - 60"}, right: [2]any{"julianday(at, 'auto')", "julianday(unixepoch('2027-01-31') - 60, 'auto')"}, reads: true},
 		{condition: "%s < %s", wrong: [2]any{"made", "?"}, right: [2]any{"julianday(made, 'auto')", "julianday(?, 'auto')"}, args: []any{"2026-12-20T06:00:00Z"}},
 		{condition: "%s > %s", wrong: [2]any{"iso", "datetime('2026-12-20 11:00')"}, right: [2]any{"julianday(iso, 'auto')", "julianday(datetime('2026-12-20 11:00'), 'auto')"}, reads: true},
 		{condition: "%s < %s", wrong: [2]any{"day", "'2026-12-20 00:00:00'"}, right: [2]any{"julianday(day, 'auto')", "julianday('2026-12-20 00:00:00', 'auto')"}, reads: true},
@@ -182,7 +182,7 @@ func TestOrdinaryStatementsRun(t *testing.T) {
 		}
 	}
 	db.must("UPDATE log SET at = '2026-12-20T06:00:00Z', since = date('now') WHERE id = 'a'")
-	if err := db.read("SELECT id FROM log WHERE at > datetime('now') AND made > ? AND since <> 'none' AND since < ''", "2026-12-20T06:00:00Z"); err != nil {
+	if err := db.read("SELECT id FROM log WHERE at > date('now') AND at < ?1 AND made > ?1 AND since <> 'none' AND since < ''", "2026-12-20T06:00:00Z"); err != nil {
 		t.Error(err)
 	}
 }

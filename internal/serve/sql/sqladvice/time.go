@@ -60,17 +60,18 @@ func (f format) fits(stored format) bool {
 	return f.separator == stored.separator && (f.zone == stored.zone || f.zone == "")
 }
 
-// aboutTime returns what may be wrong with a comparison of a time, or "". Only rows could prove a
-// read wrong if the format is not declared. A program's parameter usually has the format that it stores.
+// aboutTime returns what may be wrong with a comparison of a time, or "". A read may have a parameter,
+// which usually has the format that its program stores, and a date, which fits all formats of text.
 func (r review) aboutTime(c pgrewrite.Comparison) string {
 	constant, isTime := formatOf(c.Constant)
 	isText := c.Constant.Type == record.Text
 	stored, declared := r.formats[[2]string{c.Table, c.Column}]
+	isDate := isText && constant.separator == ""
 	as := "NUMERIC"
 	switch {
 	case !c.Ordered, !isTime && !isText, isTime && declared && constant.fits(stored):
 		return ""
-	case !r.writes && (!isTime || !declared || c.Parameter > 0):
+	case !r.writes && (!isTime || c.Parameter > 0 || !declared && isDate):
 		return ""
 	case !isTime && !isNumeral(c.Constant.Data):
 		return fmt.Sprintf("is a time, but is compared with %.40q: give a time such as '2026-01-31 14:30:00'", c.Constant.Data)
