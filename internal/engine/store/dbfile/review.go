@@ -83,7 +83,8 @@ func keepingText(sql, table string, columns []Column) string {
 		stored = append(stored, c.Name)
 		if schema.ConvertsText(c.Type) {
 			label := record.Of(fmt.Sprintf("the %s column %s.%s", c.Type, table, c.Name))
-			calls[c.Name] = fmt.Sprint(schema.Literal(label), ", ", record.Of(strings.HasPrefix(c.Type, "JSON")))
+			holdsNumbers := strings.HasPrefix(c.Type, "JSON") || c.Type == "ANY"
+			calls[c.Name] = fmt.Sprint(schema.Literal(label), ", ", record.Of(holdsNumbers))
 		}
 	}
 	if len(calls) == 0 {

@@ -28,6 +28,12 @@ type differential struct {
 	log  []string
 }
 
+// keepsText reports whether a write was refused because SQLite would have turned its text into a number.
+// TestEveryNodeReadsTheValueThatPlainSQLiteStores checks that SQLite would.
+func keepsText(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "in the ANY column")
+}
+
 // TestRandomSQLIsWhatPlainSQLiteDoes has random schemas and transactions: each
 // statement answers as in plain SQLite, the tables of both nodes hold what
 // plain SQLite's does, and a changeset has just the rows that are different.
@@ -114,7 +120,7 @@ func (d *differential) transaction() (store.Commit, error) {
 		return nil
 	})
 	if ours != nil {
-		if errors.Is(theirs, errOfOurs) {
+		if errors.Is(theirs, errOfOurs) && !keepsText(ours) {
 			d.tb.Errorf("refused, and plain SQLite takes it: %v", ours)
 		}
 		return commit, ours

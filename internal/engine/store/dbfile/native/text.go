@@ -11,9 +11,9 @@ import "C"
 
 import "github.com/mattn/go-sqlite3"
 
-// KeepText is the SQL function KeepText(value, column, json). It returns the value, or fails if that
-// is a text which numeric affinity would turn into a number. Column is for the message. If json is
-// true, a text passes whose number is written in the same way, because both are one document.
+// KeepText is the SQL function KeepText(value, column, numbers). It returns the value, or fails if that
+// is a text which numeric affinity would turn into a number. Column is for the message. If the column
+// is meant for numbers too, a text passes whose number is written in the same way.
 const KeepText = "_fb_keep_text"
 
 // SeparateText adds [KeepText] to the connection of s, and makes every word in double quotes a name.
