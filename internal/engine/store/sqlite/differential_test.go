@@ -31,7 +31,7 @@ type differential struct {
 // keepsText reports whether a write was refused because SQLite would have turned its text into a number.
 // TestEveryNodeReadsTheValueThatPlainSQLiteStores checks that SQLite would.
 func keepsText(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "in the ANY column")
+	return err != nil && strings.Contains(err.Error(), "SQLite would turn it into a number")
 }
 
 // TestRandomSQLIsWhatPlainSQLiteDoes has random schemas and transactions: each
