@@ -73,6 +73,9 @@ func (e *Evictor) Evict(
 	if boot == 0 && at == (record.Position{}) || at.Evicted() && boot <= at.Incarnation.Boot {
 		return e.finishEviction(ctx, name, at, who)
 	}
+	if err := e.Store.Reach(ctx, record.Received{Nodes: map[record.Node]record.Position{name: at}}); err != nil {
+		return 0, 0, fmt.Errorf("this node still lacks the last writes of worker %q, which its peers have; try again: %w", worker, err)
+	}
 	if machines, err = e.countMachines(ctx, worker); err != nil {
 		return 0, 0, err
 	}
@@ -86,9 +89,6 @@ func (e *Evictor) Evict(
 	if machines > 0 && !allowShrink {
 		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would stop getting traffic; "+
 			"if its host is gone too, pass --allow-shrink", worker, adminport.ErrInUse, machines)
-	}
-	if err := e.Store.Reach(ctx, record.Received{Nodes: map[record.Node]record.Position{name: at}}); err != nil {
-		return 0, 0, fmt.Errorf("this node still lacks the last writes of worker %q, which its peers have; try again: %w", worker, err)
 	}
 	if err := e.InheritDestroys(ctx, fleet.Worker(worker)); err != nil {
 		return 0, 0, fmt.Errorf("keep the destroys of worker %q: %w", worker, err)
