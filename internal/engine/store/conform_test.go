@@ -27,12 +27,15 @@ type config struct {
 	tables []schema.Table
 	peers  bool // writes wait for Begin
 	now    func() time.Time
+
+	maxWithheld int64 // only for SQLite
 }
 
 // openSQLite opens a database on disk.
 func openSQLite(t testing.TB, cfg config) (store.Store, error) {
 	return sqlite.Open(t.Context(), sqlite.Config{
 		Path: cfg.disk + ".db", Fleet: "test", Cluster: "region/test", Node: cfg.node, Tables: cfg.tables, Peers: cfg.peers, Now: cfg.now, Durability: sqlite.OS,
+		MaxWithheld: cfg.maxWithheld,
 	})
 }
 
@@ -110,7 +113,8 @@ func TestConformance(t *testing.T) {
 		"deleted ranked rows": rankedTombstones, "lookup": looksUp,
 		"late writes arrive": lateWrites(false), "late writes stay at home": lateWrites(true),
 		"a late row is written again": lateRowIsWrittenAgain, "a slow clock is not late": slowClockIsNotLate,
-		"whole transactions": whole, "an answer over the limit": overTheLimit,
+		"late rows block no new write": lateRowsBlockNoNewWrite,
+		"whole transactions":           whole, "an answer over the limit": overTheLimit,
 		"random": func(s *suite) { random(s, seeded.First(t)) },
 	} {
 		disks := map[string]*memstore.Disk{}

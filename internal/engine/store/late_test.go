@@ -95,6 +95,20 @@ func decideLate(n *node, db operated, peer *node) {
 	n.s.same(n, peer)
 }
 
+// However many rows of a node are set aside, its new writes apply.
+func lateRowsBlockNoNewWrite(s *suite) {
+	a, _, c := away(s)
+	a.cfg.maxWithheld = 1
+	a = a.again()
+	a.sync(c)
+	a.push(store.Applied, c.put("notes", "newer", 3))
+	a = a.again()
+	a.push(store.Applied, c.put("notes", "newest", 3))
+	if len(a.late()) == 0 {
+		s.Error("nothing is set aside")
+	}
+}
+
 // A write at any node replaces a row that is set aside.
 func lateRowIsWrittenAgain(s *suite) {
 	a, _, c := away(s)

@@ -35,7 +35,7 @@ type state struct {
 	last   uint64 // number of the last entry of the log
 
 	withheld      withheldCount
-	withheldBytes map[record.Node]int64 // size of the withheld records, by the node that wrote them
+	withheldBytes map[record.Node]int64 // size of the withheld records, by the node that wrote them; late ones must not block its new writes
 
 	moves int // changes of this state since the last commit
 }
@@ -128,7 +128,9 @@ func (st *state) loadWithheld(c *dbfile.Conn) error {
 	clear(st.withheldBytes)
 	return c.Rows(context.Background(), sqlWithheldCounts, nil, func(r []record.Value) error {
 		st.withheld[reasonIndex(store.Reason(r[1].Data))] += r[2].Int
-		st.withheldBytes[record.Node(r[0].Data)] += r[3].Int
+		if store.Reason(r[1].Data) != store.ReasonLate {
+			st.withheldBytes[record.Node(r[0].Data)] += r[3].Int
+		}
 		return nil
 	})
 }

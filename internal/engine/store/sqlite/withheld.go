@@ -178,7 +178,9 @@ func (w *work) count(h *withheldRecord, by int64) {
 	st := w.st
 	st.moves++
 	st.withheld[reasonIndex(h.reason)] += by
-	st.withheldBytes[st.incarnations[h.incarnation].Node] += by * int64(len(h.Key)+len(h.Cells)+128)
+	if h.reason != store.ReasonLate {
+		st.withheldBytes[st.incarnations[h.incarnation].Node] += by * int64(len(h.Key)+len(h.Cells)+128)
+	}
 }
 
 // withheldCount is the number of withheld records for each reason, by reasonIndex.
