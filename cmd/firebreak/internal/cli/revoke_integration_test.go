@@ -94,6 +94,9 @@ func TestAnOperatorsAutoscalingTokensNeedAChoice(t *testing.T) {
 		operator := f.newOperator(name)
 		group, id := operator.newToken("--role edge --short-lived")
 		invitation := strings.Fields(operator.does("access invite guest-of-" + name).out)[3]
+		if got := operator.ends(exit.Failed, "revoke operator/"+name+" --autoscaling-tokens end", "--force"); says("is revoked")(got) {
+			t.Error(got)
+		}
 		refused := f.ends(exit.Failed, "revoke operator/"+name, "nothing was revoked", id)
 		operator.does("token list")
 

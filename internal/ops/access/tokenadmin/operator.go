@@ -81,10 +81,13 @@ func (s subject) decideAutoscalingTokens(ctx context.Context, c *client.Client, 
 			"To end them too, so that the groups need new ones: %s --autoscaling-tokens end\n"+
 			"To keep them, if no thief can have them: %[3]s --autoscaling-tokens keep", s.path, alarm.Abbreviate(ids), command)
 	}
-	for _, id := range ids {
-		if err == nil && cfg.AutoscalingTokens == "end" {
-			_, err = RevokeToken(ctx, c, id)
-		}
+	if err != nil || cfg.AutoscalingTokens != "end" {
+		return err
+	}
+	// The tokens end first, because operators may revoke themselves. A refusal must come before that.
+	_, err = s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: cfg.Force, DryRun: true})
+	for i := 0; err == nil && i < len(ids); i++ {
+		_, err = RevokeToken(ctx, c, ids[i])
 	}
 	return err
 }
