@@ -61,7 +61,7 @@
 // Join it to the fleet once, with a token from `firebreak token create --role edge --region iad`. Then run it
 // beside the process that renews its certificate, as the same user:
 //
-//	firebreak join TOKEN --certificate-only --dir /var/lib/proxy --name proxy-1
+//	echo TOKEN | firebreak join - --certificate-only --dir /var/lib/proxy --name proxy-1
 //	firebreak run --role edge -c /var/lib/proxy/edge.toml &
 //	go run . 127.0.0.1:8080 /var/lib/proxy
 //

@@ -29,7 +29,7 @@ func Explain(err error) (refused bool, plain error) {
 	case IsAlert(op):
 		return true, fmt.Errorf("it refused our certificate; its log says why (%w)", op.Err)
 	case op.Net == "unix" && errors.Is(err, fs.ErrPermission):
-		return true, errors.New("permission denied: run this as root, or as the node's user")
+		return true, errors.New("permission denied: run this as root, or as a member of the socket's group (firebreak)")
 	}
 	return false, op.Err
 }

@@ -32,8 +32,9 @@ func finishRebuildCommand(e *env) *cobra.Command {
 They learn the running regions again, but cannot tell whether one is missing.
 
 First check that 'firebreak status' lists every region, router and edge. Repeat
-the revocations, route decisions, and the drains, removals and settings of
-regions that should still apply. Replace the join tokens that you still use.
+the route decisions, and the drains, removals and settings of regions that
+should still apply. Replace the join tokens that you still use. Processes return
+their revocations only until you run this command.
 
 Exits with 1 if the global nodes have no issuing key yet.`,
 		Annotations: jsonhelp.Section("changed | false if no rebuild was in progress"),

@@ -48,10 +48,11 @@ expires without an alarm when it stops, or after ten minutes of silence. Such a
 token lasts a year by default: give the group a new one before it expires.
 
 Use --replace NAME if a new host replaces an old one. The command revokes the
-hosts that have joined as NAME, and creates a token for that name only. The
-new host gets the DNS names of the old one, unless you give --dns-name. Without
---force, it revokes nothing if the old host is running, if no router can tell
-that, or if it is an edge whose home is not --region.
+hosts that have joined as NAME, so their machines lose their traffic. It creates
+a token for that name only. The new host gets the DNS names of the old one,
+unless you give --dns-name. Without --force, it revokes nothing if the old host
+is running, if no router can tell that, or if it is an edge whose home is not
+--region.
 
 Certificates have only the DNS names that you grant. Use --dns-name for a name
 at which psql or Prometheus connect, also if it is the host's --address.

@@ -29,11 +29,19 @@ func withheldCommand(e *env) *cobra.Command {
 		}, showWithheld),
 		withRecordAction(e, &cobra.Command{
 			Use: "release HASH", Short: "Try again to apply a record that a node could not apply",
+			Long: `Try again to apply a record that a node could not apply.
+
+A record with the reason 'late' becomes a new write of this node. That brings
+its row back on all nodes, even if somebody has deleted it on purpose.`,
 			Annotations: jsonhelp.Section(withheldDoneJSON),
 			Example:     "  firebreak withheld release 9f86d081884c7d65 --node iad/iad-1",
 		}, releaseWithheld),
 		withRecordAction(e, &cobra.Command{
 			Use: "discard HASH", Short: "Delete the content of a record that a node cannot apply",
+			Long: `Delete the content of a record that a node cannot apply.
+
+No other node may have a record with the reason 'late', so read it first, with
+'firebreak withheld show'.`,
 			Annotations: jsonhelp.Section(withheldDoneJSON),
 			Example:     "  firebreak withheld discard 9f86d081884c7d65 --node iad/iad-1",
 		}, discardWithheld),

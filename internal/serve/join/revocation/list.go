@@ -18,7 +18,7 @@ import (
 // File is the name of the saved revocations in Config.Dir.
 const File = "revocations.json"
 
-const maxFileBytes = 32 << 20
+const maxFileBytes = 128 << 20 // MaxEntries, each with its proof
 
 // MaxEntries is the number of revocations that a process keeps.
 const MaxEntries = 50_000
