@@ -107,10 +107,10 @@ func (r review) aboutNumber(c pgrewrite.Comparison) string {
 	switch {
 	case isTime && (risky || r.writes || c.Parameter == 0):
 		return fmt.Sprintf(wrong+"write unixepoch(%.80s) for seconds, or unixepoch(%.80[1]s) * 1000 for milliseconds, as in the built-in tables", c.Other)
-	case !risky:
-		return ""
 	case isNumeral(c.Constant.Data):
 		return fmt.Sprintf(wrong+"write CAST(%.80s AS NUMERIC)", c.Other)
+	case !risky:
+		return ""
 	}
 	return fmt.Sprintf(wrong+"give a number; if the column holds text, write CAST(%.80s AS TEXT)", c.Expression)
 }

@@ -82,6 +82,7 @@ func TestAWrongWriteIsRefusedAndItsRemedyWorks(t *testing.T) {
 		right     [2]any // the message names those that differ
 		args      []any
 		reads     bool // a read is refused too
+		example   bool // the message has an example in place of the right side
 	}{
 		{condition: "%s < %s", wrong: [2]any{"since", "datetime('2026-12-20', '-1 day')"}, right: [2]any{"since", "unixepoch(datetime('2026-12-20', '-1 day')) * 1000"}, reads: true},
 		{condition: "%s < %s", wrong: [2]any{"since", "?"}, right: [2]any{"since", "unixepoch(?) * 1000"}, args: []any{"2026-01-31"}, reads: true},
@@ -97,6 +98,12 @@ func TestAWrongWriteIsRefusedAndItsRemedyWorks(t *testing.T) {
 		{condition: "%s < %s", wrong: [2]any{"made", "?"}, right: [2]any{"julianday(made, 'auto')", "julianday(?, 'auto')"}, args: []any{"2026-12-20T06:00:00Z"}},
 		{condition: "%s > %s", wrong: [2]any{"iso", "datetime('2026-12-20 11:00')"}, right: [2]any{"julianday(iso, 'auto')", "julianday(datetime('2026-12-20 11:00'), 'auto')"}, reads: true},
 		{condition: "%s < %s", wrong: [2]any{"day", "'2026-12-20 00:00:00'"}, right: [2]any{"julianday(day, 'auto')", "julianday('2026-12-20 00:00:00', 'auto')"}, reads: true},
+		{condition: "%s > %s", wrong: [2]any{"day", "2029-01-01"}, right: [2]any{"day", "'2029-01-01'"}, reads: true, example: true},
+		{condition: "%s > %s", wrong: [2]any{"day", "20261221"}, right: [2]any{"CAST(day AS NUMERIC)", "20261221"}, reads: true},
+		{condition: "%s > %s", wrong: [2]any{"at", "?"}, right: [2]any{"CAST(at AS NUMERIC)", "?"}, args: []any{20261221}},
+		{condition: "%s > %s", wrong: [2]any{"made", "2470000.5"}, right: [2]any{"julianday(made, 'auto')", "julianday(2470000.5, 'auto')"}, reads: true},
+		{condition: "%s < %s", wrong: [2]any{"since", "date('2026-01-31') || ' 00:00'"}, right: [2]any{"since", "unixepoch(date('2026-01-31') || ' 00:00') * 1000"}, reads: true},
+		{condition: "NOT %s = %s", wrong: [2]any{"strftime('%Y', at)", "2026"}, right: [2]any{"CAST(strftime('%Y', at) AS NUMERIC)", "2026"}, reads: true},
 		{condition: "%s <> %s", wrong: [2]any{"ref", "CAST('f00d' AS UUID)"}, right: [2]any{"ref", "CAST('f00d' AS TEXT)"}, reads: true},
 	} {
 		wrong := fmt.Sprintf(c.condition, c.wrong[:]...)
@@ -114,7 +121,7 @@ func TestAWrongWriteIsRefusedAndItsRemedyWorks(t *testing.T) {
 			continue
 		}
 		for i, side := range c.right {
-			if side != c.wrong[i] && !strings.Contains(err.Error(), strings.TrimPrefix(strings.TrimSuffix(side.(string), ")"), "CAST('f00d' ")) {
+			if side != c.wrong[i] && !c.example && !strings.Contains(err.Error(), strings.TrimPrefix(strings.TrimSuffix(side.(string), ")"), "CAST('f00d' ")) {
 				t.Errorf("%s: want %s in: %v", wrong, side, err)
 			}
 		}
@@ -124,6 +131,13 @@ func TestAWrongWriteIsRefusedAndItsRemedyWorks(t *testing.T) {
 		if err := db.read("SELECT id FROM log WHERE "+wrong, c.args...); isRefusal(err) != c.reads {
 			t.Errorf("a read with %s: %v", wrong, err)
 		}
+	}
+}
+
+func TestNoCastIsOfferedThatTheDeclaredFormatRulesOut(t *testing.T) {
+	_, err := open(t, sqladvice.Review).write("DELETE FROM log WHERE made > unixepoch()")
+	if !isRefusal(err) || strings.Contains(err.Error(), "CAST") {
+		t.Error(err)
 	}
 }
 

@@ -67,18 +67,25 @@ func (r review) aboutTime(c pgrewrite.Comparison) string {
 	isText := c.Constant.Type == record.Text
 	stored, declared := r.formats[[2]string{c.Table, c.Column}]
 	isDate := isText && constant.separator == ""
-	as := "NUMERIC"
 	switch {
-	case !c.Ordered, !isTime && !isText, isTime && declared && constant.fits(stored):
+	case !c.Ordered, isTime && declared && constant.fits(stored), c.Constant == record.Int(0), c.Constant.Type == record.Null:
 		return ""
+	case !isTime && !isText && (r.writes || c.Parameter == 0):
+		return fmt.Sprintf("is a time, but is compared with the number %.40s: give a time in single quotes, such as '2026-01-31'; "+
+			"if the column holds such numbers, write CAST(%.80s AS NUMERIC)", c.Other, c.Expression)
 	case !r.writes && (!isTime || c.Parameter > 0 || !declared && isDate):
 		return ""
 	case !isTime && !isNumeral(c.Constant.Data):
 		return fmt.Sprintf("is a time, but is compared with %.40q: give a time such as '2026-01-31 14:30:00'", c.Constant.Data)
-	case isTime && isText:
+	}
+	text := fmt.Sprintf("may hold times of another format than %.80[2]s, and SQLite compares them as they are stored: "+
+		"write julianday(%.80[1]s, 'auto') and julianday(%.80[2]s, 'auto')", c.Expression, c.Other)
+	if declared && constant.number != stored.number {
+		return text
+	}
+	as := "NUMERIC"
+	if isTime && isText {
 		as = "TEXT"
 	}
-	return fmt.Sprintf("may hold times of another format than %.80[2]s, and SQLite compares them as they are stored: "+
-		"write julianday(%.80[1]s, 'auto') and julianday(%.80[2]s, 'auto'); if all rows have that format, write CAST(%.80[2]s AS %[3]s) instead, which can use an index",
-		c.Expression, c.Other, as)
+	return text + fmt.Sprintf("; if all rows have that format, write CAST(%.80s AS %s) instead, which can use an index", c.Other, as)
 }

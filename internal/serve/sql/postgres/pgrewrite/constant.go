@@ -124,6 +124,13 @@ func (y *typer) constant(s span) record.Value {
 		if n, err := strconv.ParseInt(first.Text, 10, 64); err == nil {
 			return record.Int(n)
 		}
+		if f, err := strconv.ParseFloat(first.Text, 64); err == nil {
+			return record.Of(f)
+		}
+	case !single && !slices.ContainsFunc(y.ts[s.from:min(s.to, s.from+maxChain)], isNoArithmetic):
+		return record.Int(1) // as for a date without its quotes
+	case len(y.split(s, "||")) > 1:
+		return y.joinedConstants(y.split(s, "||"))
 	case function == "date", single && first.Is("CURRENT_DATE"):
 		return record.Of(time.DateOnly)
 	case function == "datetime", single && first.Is("CURRENT_TIMESTAMP"):
@@ -136,4 +143,21 @@ func (y *typer) constant(s span) record.Value {
 		return record.Of(1136214245.0)
 	}
 	return record.Value{}
+}
+
+func isNoArithmetic(t Token) bool {
+	return t.Kind != sqltext.Number && !slices.ContainsFunc(arithmetics, t.Is)
+}
+
+// joinedConstants returns the text that || makes of some parts; NULL unless all are constant texts.
+func (y *typer) joinedConstants(parts []span) record.Value {
+	var text strings.Builder
+	for _, part := range parts {
+		v := y.constant(part)
+		if v.Type != record.Text {
+			return record.Value{}
+		}
+		text.WriteString(v.Data)
+	}
+	return record.Of(text.String())
 }
