@@ -53,6 +53,9 @@ func TestOnlyTheFlagDropsATableThatTheFilesLack(t *testing.T) {
 			t.Errorf("%s: %v", verb, got)
 		}
 	}
+	if got := n.run("", "schema", "apply", file, "--drop", "odl"); !strings.Contains(got.err, "table odl: there is no such table") {
+		t.Errorf("a misspelt table: %v", got)
+	}
 	if got := n.rows("SELECT id FROM old"); !strings.Contains(got, `["a"]`) {
 		t.Errorf("after its file was missing: %s", got)
 	}

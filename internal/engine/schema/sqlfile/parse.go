@@ -239,7 +239,7 @@ func (r *reader) checkOther(s statement) {
 		return // create has checked its marks
 	case len(s.tokens) == 0 || s.is("CREATE", "INDEX") || s.is("CREATE", "UNIQUE", "INDEX"):
 	case s.is("DROP", "TABLE", "IF", "EXISTS") && r.byName[name] != nil:
-		s.refuseStatement(name, schema.RuleStatement, "remove the DROP TABLE", "the schema files both create and drop it")
+		s.refuseStatement(name, schema.RuleStatement, "remove its CREATE TABLE, or else the DROP TABLE or --drop", "the schema files both create and drop it")
 	case s.is("DROP", "INDEX", "IF", "EXISTS") && r.indexes[name]:
 		s.refuseStatement("", schema.RuleDropIndex, "remove the DROP INDEX; an index is rebuilt automatically when its definition changes", "the schema files both create and drop index %s", name)
 	case s.is("DROP", "TABLE", "IF", "EXISTS"), s.is("DROP", "INDEX", "IF", "EXISTS"):

@@ -45,6 +45,9 @@ func (s Step) PauseText() string {
 	return "about " + (time.Duration(s.PauseUS) * time.Microsecond).Round(time.Millisecond).String()
 }
 
+// dropFlag is the name of the files that stand for Files.Drop.
+const dropFlag = "--drop"
+
 // Files names the schema files of a command.
 type Files struct {
 	Dir  string   // directory with the *.sql files
@@ -76,7 +79,7 @@ func Apply(ctx context.Context, c *client.Client, f Files, hash, who string) (pl
 			return usageIfRefused(err)
 		}
 		answer, err := conn.Region().ApplySchema(ctx, &regionpb.ApplySchemaRequest{Files: filesProto(files), Hash: hash, Who: who})
-		plan = planOf(answer.GetPlan())
+		plan = planOf(answer.GetPlan(), files)
 		return usageIfRefused(err)
 	})
 	return plan, err
@@ -85,7 +88,7 @@ func Apply(ctx context.Context, c *client.Client, f Files, hash, who string) (pl
 // askPlan asks a node for its plan. It refuses one that drops a table unasked.
 func askPlan(ctx context.Context, conn *client.Conn, files []sqlfile.File) (Plan, error) {
 	answer, err := conn.Region().PlanSchema(ctx, &regionpb.PlanSchemaRequest{Files: filesProto(files)})
-	plan := planOf(answer.GetPlan())
+	plan := planOf(answer.GetPlan(), files)
 	for _, s := range plan.Steps {
 		drops := s.Act == string(schemaplan.DropTable) || s.Act == string(schemaplan.DropLocal)
 		if drops && !slices.Contains(sqlfile.Drops(files), s.Table) {
@@ -96,8 +99,16 @@ func askPlan(ctx context.Context, conn *client.Conn, files []sqlfile.File) (Plan
 	return plan, err
 }
 
-func planOf(p *regionpb.SchemaPlan) Plan {
-	return Plan{p.GetHash(), stepsOf(p.GetSteps()), append([]string{}, p.GetNotes()...)}
+// planOf converts a node's plan. A --drop without a step is no error, so that a command can be repeated.
+func planOf(p *regionpb.SchemaPlan, files []sqlfile.File) Plan {
+	plan := Plan{p.GetHash(), stepsOf(p.GetSteps()), append([]string{}, p.GetNotes()...)}
+	flags := slices.DeleteFunc(slices.Clone(files), func(f sqlfile.File) bool { return f.Name != dropFlag })
+	for _, table := range sqlfile.Drops(flags) {
+		if !slices.ContainsFunc(plan.Steps, func(s Step) bool { return s.Table == table }) {
+			plan.Notes = append(plan.Notes, "table "+table+": there is no such table to drop")
+		}
+	}
+	return plan
 }
 
 func stepsOf(in []*regionpb.SchemaStep) []Step {
@@ -118,7 +129,7 @@ func (f Files) read() ([]sqlfile.File, error) {
 		return nil, exit.With(exit.Usage, err)
 	}
 	for _, table := range f.Drop {
-		files = append(files, sqlfile.File{Name: "--drop", SQL: "DROP TABLE IF EXISTS " + schema.Quote(table)})
+		files = append(files, sqlfile.File{Name: dropFlag, SQL: "DROP TABLE IF EXISTS " + schema.Quote(table)})
 	}
 	return files, nil
 }
