@@ -372,8 +372,9 @@ func TestEachClauseIsNeeded(t *testing.T) {
 		"OwnRowsFirst": {May: budget{Take: 1, Destroy: 1, Restore: 1}},
 		// w1 takes over with the epoch that w2's destroy has, and runs on.
 		"TopEpoch": {May: budget{Take: 2, Destroy: 1}},
-		// The node that wrote the destroy dies, so nobody answers for it, and w1 runs on.
-		"DestroyUnasked": {May: budget{Take: 1, Die: 1, Destroy: 1}},
+		// The node that wrote the destroy dies, so nobody answers for it, and w1 runs on. The model
+		// judges only after the dead node's eviction, so no heir may hide that.
+		"DestroyUnasked": {May: budget{Take: 1, Die: 1, Destroy: 1}, Without: clauses{Inherits: true}},
 		// The destroy's row is deleted at once, before w1 has seen it.
 		"DestroyStays": {May: budget{Take: 1, Fail: 1, Destroy: 1}},
 		// A take-over on the worker that wrote the destroy overwrites it.
