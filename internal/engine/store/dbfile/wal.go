@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // Sizes of the log, in bytes.
@@ -154,9 +155,9 @@ func (k *Log) WaitRemote(ctx context.Context) error {
 // WaitLocal is called before a write of this node. It waits for a checkpoint that has fallen far
 // behind, but not for long. SQL also pauses while the log has a quarter of its room: on a small disk,
 // a burst would fill the rest before the process that makes backups lets the log start over.
-func (k *Log) WaitLocal(sql bool) {
+func (k *Log) WaitLocal(ctx context.Context, sql bool) {
 	if sql && k.used.Load() > max(k.room.Load()/4, walIdle) {
-		time.Sleep(pauseLimit)
+		_ = backoff.Wait(ctx, pauseLimit) // the write sees the end of ctx
 	}
 	done := k.behind(k.scaled(walLocal, 4))
 	if done == nil {

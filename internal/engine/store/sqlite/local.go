@@ -49,7 +49,7 @@ func (db *DB) attempt(ctx context.Context, how mode, a *admission, fn func(*tx) 
 		return store.Commit{}, err
 	}
 	start := time.Now()
-	db.file.Log.WaitLocal(how.sql)
+	db.file.Log.WaitLocal(ctx, how.sql)
 	how.durable = true
 	err = db.writer.write(how, func(w *work) (err error) {
 		if err := ctx.Err(); err != nil {
