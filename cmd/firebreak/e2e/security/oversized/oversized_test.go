@@ -90,6 +90,12 @@ func TestEachListenerRefusesItsCostliestInputWithinTheAdvisedMemory(t *testing.T
 		router.advisedMB += 250 // for a router that gets queries
 		floodPostgres(t, router, "merged")
 	})
+	t.Run("bytes", func(t *testing.T) {
+		region := node.file.(*config.Region)
+		floodTCP(t, node, region.Admin, region.GRPC.Listen, region.HTTP.Listen, region.Postgres.Listen)
+		floodTCP(t, edge, edge.file.(*config.Edge).DNS.Listen, edge.file.(*config.Edge).XDS.Listen)
+		floodJoin(t, global)
+	})
 	t.Run("datagrams", func(t *testing.T) {
 		floodUDP(t, node, node.file.(*config.Region).Gossip.Listen)
 		floodUDP(t, global, global.file.(*config.Global).Gossip.Listen)

@@ -3,11 +3,9 @@
 package oversized
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -96,15 +94,4 @@ func floodPostgres(t *testing.T, p *process, database string) {
 		}
 		p.survives(t, c[0]+" over PostgreSQL")
 	}
-}
-
-func floodUDP(t *testing.T, p *process, address string) {
-	conn, err := net.Dial("udp", address)
-	harness.Check(t, err)
-	defer conn.Close()
-	for b := range 256 {
-		_, err := conn.Write(bytes.Repeat([]byte{byte(b)}, 65_000))
-		harness.Check(t, err)
-	}
-	p.survives(t, "datagrams")
 }
