@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -113,6 +114,13 @@ func install(t *testing.T) *installed {
 	f.startMachines()
 	for _, route := range f.routes {
 		harness.Await(t, fmt.Sprintf("%s serves %s", route.Proxy, route.App), func() error { return route.Try(t.Context()).Check() })
+	}
+	for _, r := range f.regions { // or the first requests may reach a worker that lacks a route
+		text, err := os.ReadFile(filepath.Join(filepath.Dir(r.nginxFile), "pid"))
+		harness.Check(t, err)
+		master, err := strconv.Atoi(strings.TrimSpace(string(text)))
+		harness.Check(t, err)
+		harness.AwaitOldWorkers(t, master)
 	}
 	return f
 }

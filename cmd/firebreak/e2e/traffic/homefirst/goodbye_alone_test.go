@@ -35,6 +35,7 @@ func TestARegionOfTwoTakesADrainWhileOneHostIsShutDown(t *testing.T) {
 		p.awaitHome(p.fronts, "web")
 	}
 
+	p.AwaitSeen(t, leaves.Host)
 	p.Operator.Run(t, "drain", "a-2")
 	p.sayGoodbye(leaves)
 	p.cutPower(leaves)

@@ -24,7 +24,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
-	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func (f *front) testMissingExtension(t *testing.T) {
@@ -38,23 +37,11 @@ func (f *front) testMissingExtension(t *testing.T) {
 	harness.Check(t, oneOf("X-Setting", f.http.await(t, r, "blog").Get("X-Setting"), "yes"))
 }
 
-// awaitOldWorkers waits until nginx has only one worker. After a reload, the old worker accepts connections
-// beside the new one for at least 100 ms. Call it after an answer from the new one.
 func (f *front) awaitOldWorkers(t *testing.T) {
 	t.Helper()
-	if f.kind != realproxy.Nginx {
-		return
+	if f.kind == realproxy.Nginx {
+		harness.AwaitOldWorkers(t, f.ProxyPID())
 	}
-	harness.Await(t, "nginx has one worker", func() error {
-		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", f.ProxyPID()))
-		if err != nil {
-			need.Missing(t, "a kernel that lists a process's children: %v", err)
-		}
-		if workers := strings.Fields(string(children)); len(workers) != 1 {
-			return fmt.Errorf("its workers are %v", workers)
-		}
-		return nil
-	})
 }
 
 func (f *front) testMissingChain(t *testing.T) {
