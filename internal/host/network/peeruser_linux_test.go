@@ -88,7 +88,9 @@ func TestAClosedSocketHasNoUser(t *testing.T) {
 }
 
 func TestAResetConnectionDoesNotGetTheUserOfALaterSocket(t *testing.T) {
-	client, server := connect(t, "127.0.0.1:0", dialPlain)
+	// On 127.0.0.1, connections of other programs may share the port, and it could not be bound again.
+	own := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 47, 11)}}
+	client, server := connect(t, "127.0.0.1:0", func(to net.Addr) (net.Conn, error) { return own.Dial("tcp", to.String()) })
 	_ = client.(*net.TCPConn).SetLinger(0)
 	client.Close()
 	_, _ = server.Read(make([]byte, 1))

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,11 +16,11 @@ import (
 type tombstones struct {
 	store.Store
 	left int
-	age  time.Duration // of those that were to be dropped last
+	age  atomic.Int64 // of those that were to be dropped last
 }
 
 func (s *tombstones) Forget(_ context.Context, before time.Time, limit int) (int, error) {
-	s.age = time.Since(before)
+	s.age.Store(int64(time.Since(before)))
 	n := min(s.left, limit)
 	s.left -= n
 	return n, nil
@@ -60,8 +61,8 @@ func TestTombstonesStayLongerWhileANodeIsMissing(t *testing.T) {
 		wantAge := func(when string, after, want time.Duration) {
 			t.Helper()
 			synctest.Sleep(after)
-			if s.age != want {
-				t.Errorf("%s, tombstones stay for %v, want %v", when, s.age, want)
+			if got := time.Duration(s.age.Load()); got != want {
+				t.Errorf("%s, tombstones stay for %v, want %v", when, got, want)
 			}
 		}
 		wantAge("alone", time.Minute, time.Hour)
