@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"database/sql"
 	"encoding/json"
 	"errors"
@@ -12,8 +13,10 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	_ "github.com/mattn/go-sqlite3"
 
@@ -21,6 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
@@ -137,6 +141,26 @@ func pinLog(t *testing.T, h *harness.Host) (end func()) {
 	return func() { harness.Check(t, errors.Join(tx.Rollback(), db.Close())) }
 }
 
+// keepFull takes all space of a disk, as a runaway program does. After a single Fill, the node would drop
+// its queue of checkpoints, and then have room.
+func keepFull(t *testing.T, disk diskfault.Small) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var filling sync.WaitGroup
+	filling.Go(func() {
+		for backoff.Wait(ctx, 100*time.Millisecond) == nil {
+			if _, err := disk.Fill(); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	stop = func() {
+		cancel()
+		filling.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
 func TestAHostWithAFullDiskLosesItsTrafficAndCanBeDrained(t *testing.T) {
 	t.Parallel()
 	if _, err := realproxy.Nginx.Program(); err != nil {
@@ -215,9 +239,9 @@ func TestAHostWithAFullDiskLosesItsTrafficAndCanBeDrained(t *testing.T) {
 	onHost("worker", "undrain")
 	proxy.await(full, "server")
 
-	free, err = disk.Fill() // this time, it needs no command and no restart
-	harness.Check(t, err)
+	stop := keepFull(t, disk) // this time, it needs no command and no restart
 	proxy.await(full, "backup")
+	stop()
 	harness.Check(t, free())
 	proxy.await(full, "server")
 }

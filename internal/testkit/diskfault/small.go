@@ -65,10 +65,10 @@ func MountTmpfsOf(t testing.TB, dir string, size int64) Small {
 	return s
 }
 
-// Fill uses up all space. The returned function frees it.
+// Fill uses up all space, and a further call what has become free since. The returned function frees it.
 func (s Small) Fill() (free func() error, err error) {
 	ballast := filepath.Join(s.Dir, "ballast")
-	f, err := os.Create(ballast)
+	f, err := os.OpenFile(ballast, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
