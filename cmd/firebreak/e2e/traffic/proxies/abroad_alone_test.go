@@ -4,6 +4,7 @@ package proxies
 
 import (
 	"fmt"
+	"os/exec"
 	"slices"
 	"testing"
 	"time"
@@ -24,7 +25,7 @@ import (
 const servesAfterStop = 2 * time.Second
 
 // The app runs in iad, whose edge is its canary. So the proxies in ams get a new machine a second
-// late, and the old one must serve until then.
+// late, which wait --served must cover.
 func TestTheGuidesDeployOfAnAppAbroadFailsNoRequest(t *testing.T) {
 	kinds := map[realproxy.Kind]string{}
 	for _, kind := range []realproxy.Kind{realproxy.Nginx, realproxy.HAProxy, realproxy.Envoy, realproxy.Caddy, realproxy.Traefik} {
@@ -97,11 +98,13 @@ func (d *deployment) publish(m *testapp.Machine, state regionv1.MachineState) {
 	d.must(err)
 }
 
-// replace deploys as docs/guides/https.md does, one container after another. Each gets its stop signal
-// as soon as its replacement has started.
+// replace deploys as docs/guides/docker.md does, one container after another. Each gets its stop signal
+// as soon as wait --served returns for its replacement.
 func (d *deployment) replace(old []*testapp.Machine) (running []*testapp.Machine) {
 	for _, m := range old {
-		running = append(running, d.startContainer())
+		replacement := d.startContainer()
+		running = append(running, replacement)
+		d.waitServed(replacement)
 		signalled := time.Now()
 		d.publish(m, regionv1.MachineState_MACHINE_STATE_STOPPING)
 		d.must(backoff.Wait(d.t.Context(), servesAfterStop))
@@ -112,6 +115,13 @@ func (d *deployment) replace(old []*testapp.Machine) (running []*testapp.Machine
 	}
 	d.awaitAnswers(running)
 	return running
+}
+
+func (d *deployment) waitServed(m *testapp.Machine) {
+	wait := exec.CommandContext(d.t.Context(), d.binary, "wait", "--served", string(m.ID), "--timeout", "1m", "--socket", d.Fleet.Socket(d.Plan().Guests[0]))
+	if out, err := wait.CombinedOutput(); err != nil {
+		d.t.Fatalf("wait --served %s: %v\n%s", m.ID, err, out)
+	}
 }
 
 // lastRequests returns for each proxy how long after a time it sent its last request to a machine.
