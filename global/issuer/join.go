@@ -19,28 +19,28 @@ import (
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
-// tokenCommand returns the command that makes a token for a role or a region.
-func tokenCommand(role, region string, more ...string) string {
-	where := []string{"--role", role}
-	if region != "" {
-		where = []string{"--region", region}
+// tokenCommand returns the command that makes a token with the role, place and rights of t.
+func tokenCommand(t *issuerv1.Token, more ...string) string {
+	flags := []string{"--role", t.GetRole()}
+	if t.GetRegion() != "" {
+		flags = []string{"--region", t.GetRegion()}
 	}
-	return fleet.Command(slices.Concat([]string{"token", "create"}, where, more)...)
+	if t.GetHome() != "" {
+		flags = append(flags, "--region", t.GetHome())
+	}
+	if t.GetReadsTables() {
+		flags = append(flags, "--read-tables")
+	}
+	return fleet.Command(slices.Concat([]string{"token", "create"}, flags, more)...)
 }
 
 // another returns the remedy for a token that admits no host any more.
 func another(t *issuerv1.Token) string {
 	var flags []string
-	if t.GetHome() != "" {
-		flags = []string{"--region", t.GetHome()}
-	}
 	if t.GetShortLived() {
-		flags = append(flags, "--short-lived")
+		flags = []string{"--short-lived"}
 	}
-	if t.GetReadsTables() {
-		flags = append(flags, "--read-tables")
-	}
-	return "create a new token with: " + tokenCommand(t.GetRole(), t.GetRegion(), flags...)
+	return "create a new token with: " + tokenCommand(t, flags...)
 }
 
 func refuse(why issuerv1.Refusal, format string, args ...any) *issuerv1.JoinResponse {
@@ -100,7 +100,7 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 	others := slices.DeleteFunc(s.registry.group(groupOf(id), now), func(o member) bool {
 		return o.Holder == m.Holder || !o.isLive(now)
 	})
-	if refusal := cmp.Or(s.checkToken(t, m), checkShortLived(t, m), s.checkName(m, others), checkRoom(s.countRunning(others))); refusal != nil {
+	if refusal := cmp.Or(s.checkToken(t, m), checkShortLived(t, m), s.checkName(t, m, others), checkRoom(s.countRunning(others))); refusal != nil {
 		return refusal
 	}
 	response := &issuerv1.JoinResponse{}

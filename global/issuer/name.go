@@ -23,7 +23,7 @@ func checkShortLived(t *issuerv1.Token, m member) *issuerv1.JoinResponse {
 	case t.GetShortLived() && !shortLived:
 		return refuse(issuerv1.Refusal_REFUSAL_INVALID,
 			"the token is for short-lived hosts, but %s is a permanent host: join again with a token from: %s",
-			m.ID.Name, tokenCommand(t.GetRole(), t.GetRegion()))
+			m.ID.Name, tokenCommand(t))
 	case t.GetShortLived(), !shortLived, m.info != nil, t.GetName() != "":
 		return nil
 	case !mayBeShortLived(m):
@@ -32,7 +32,7 @@ func checkShortLived(t *issuerv1.Token, m member) *issuerv1.JoinResponse {
 	}
 	return refuse(issuerv1.Refusal_REFUSAL_INVALID,
 		"the token is for permanent hosts, but %s is the name of a short-lived host: join again with a token from: %s",
-		m.ID.Name, tokenCommand(t.GetRole(), t.GetRegion(), "--short-lived"))
+		m.ID.Name, tokenCommand(t, "--short-lived"))
 }
 
 func mayBeShortLived(m member) bool {
@@ -41,25 +41,24 @@ func mayBeShortLived(m member) bool {
 
 // checkName returns a refusal if one of the other live members of its group has the member's name. The
 // issuer cannot tell a dead host from one that is cut off, so only an operator may pass a name on.
-func (s *Issuer) checkName(m member, others []member) *issuerv1.JoinResponse {
+func (s *Issuer) checkName(t *issuerv1.Token, m member, others []member) *issuerv1.JoinResponse {
 	i := slices.IndexFunc(others, func(o member) bool { return o.ID == m.ID })
 	if i < 0 {
 		return nil
 	}
-	role := string(roleOf(m.ID))
 	advice := ""
 	if roleOf(m.ID) == config.RoleEdge {
 		advice = " All regions share the names of edges."
 	}
 	if mayBeShortLived(m) && !fleet.IsShortLived(m.ID.Name) {
 		advice += " If names repeat, as in an autoscaling group or with pods that lose their disks, use a token from '" +
-			tokenCommand(role, m.ID.Region, "--short-lived") + "'."
+			tokenCommand(t, "--short-lived") + "'."
 	}
 	return refuse(issuerv1.Refusal_REFUSAL_NAME_IN_USE,
 		"%s already has the name %s. Choose another name, for example with --name %s.%s "+
 			"Only if that host is permanently gone, replace it with a token from: %s",
 		s.describeOwner(others[i]), m.ID.Name, freeName(m.ID.Name, others), advice,
-		tokenCommand(role, m.ID.Region, "--replace", m.ID.Name))
+		tokenCommand(t, "--replace", m.ID.Name))
 }
 
 // describeOwner says which host has a name. It may run although it follows another global node, or none.

@@ -29,6 +29,22 @@ func TestTheTokenDecidesWhetherANewHostIsShortLived(t *testing.T) {
 	})
 }
 
+func TestTheTokenOfARemedyKeepsAnEdgesHomeAndRights(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := issuertest.New(t, time.Hour)
+		f.Add("router", "r1")
+		edges := func(shortLived bool) token.Token {
+			return f.Token(&issuerv1.CreateTokenRequest{Role: "edge", Home: "iad", ReadsTables: true, ShortLived: shortLived})
+		}
+		const like = "token create --role edge --region iad --read-tables"
+		wantRefusal(t, f.NewHost("e1"), edges(true), issuerv1.Refusal_REFUSAL_INVALID, like)
+		wantRefusal(t, f.NewHost(fleet.ShortLivedName("e", "key")), edges(false), issuerv1.Refusal_REFUSAL_INVALID, like+" --short-lived")
+
+		must(f.NewHost("e1").Join(edges(false)))
+		wantRefusal(t, f.NewHost("e1"), edges(false), issuerv1.Refusal_REFUSAL_NAME_IN_USE, like+" --replace e1")
+	})
+}
+
 func TestOnlyTokensForAnyNodeOrEdgeAreShortLived(t *testing.T) {
 	f := issuertest.New(t, time.Hour)
 	for _, r := range []*issuerv1.CreateTokenRequest{{Role: "router"}, {Role: "global"}, {Role: "edge", Name: "a"}} {

@@ -33,7 +33,7 @@ type ProxyResult struct {
 func (cfg Config) joinWithProxy(ctx context.Context) (Result, error) {
 	if role := cfg.Token.Role; role != "" && role != config.RoleEdge || cfg.Sources.Any() {
 		return Result{}, exit.Usagef("a proxy needs an edge, which joins with a command of its own: " +
-			"use --proxy with a token from 'firebreak token create --role edge', and without a source of machines")
+			"use --proxy with a token from 'firebreak token create --role edge --region REGION', and without a source of machines")
 	}
 	cfg.Token.Role = config.RoleEdge
 	if _, err := cfg.planProxy(ctx); err != nil {
