@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -74,12 +75,20 @@ func (c *cluster) identity(id identity.ID) *identity.Source {
 	return c.ca.Source(id, c.host)
 }
 
+var ports atomic.Int32
+
+// lastingAddress returns an address that stays free while its node is stopped. Its port is below those
+// that the kernel gives to the listeners on port 0.
+func (c *cluster) lastingAddress() string {
+	return fmt.Sprintf("%s:%d", c.host, 20_000+ports.Add(1)%10_000)
+}
+
 func (c *cluster) config(name string) region.Config {
 	return region.Config{
 		Fleet: "acme", Region: "iad", Node: fleet.Worker(name), Locality: "us-east",
 		Generation: gossip.Generation{Number: 1, Bits: 7},
 		Data:       filepath.Join(c.dir, name), Identity: c.identity(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: name}),
-		Gossip: c.host + ":0", Seeds: c.seeds, GRPC: c.host + ":0", Socket: filepath.Join(c.dir, name+".sock"), Admin: c.host + ":0", HTTP: c.host + ":0",
+		Gossip: c.lastingAddress(), Seeds: c.seeds, GRPC: c.lastingAddress(), Socket: filepath.Join(c.dir, name+".sock"), Admin: c.host + ":0", HTTP: c.host + ":0",
 		Schema: c.schema, Durability: sqlite.OS, Version: "test", Logger: c.logger(name), Now: c.now[name],
 	}
 }
