@@ -4,7 +4,6 @@ package proxies
 
 import (
 	"fmt"
-	"os/exec"
 	"slices"
 	"testing"
 	"time"
@@ -118,9 +117,9 @@ func (d *deployment) replace(old []*testapp.Machine) (running []*testapp.Machine
 }
 
 func (d *deployment) waitServed(m *testapp.Machine) {
-	wait := exec.CommandContext(d.t.Context(), d.binary, "wait", "--served", string(m.ID), "--timeout", "1m", "--socket", d.Fleet.Socket(d.Plan().Guests[0]))
-	if out, err := wait.CombinedOutput(); err != nil {
-		d.t.Fatalf("wait --served %s: %v\n%s", m.ID, err, out)
+	socket := d.Socket(d.Plan().Guests[0])
+	if out, code := d.firebreak("wait", "--served", string(m.ID), "--timeout", "1m", "--socket", socket); code != 0 {
+		d.t.Fatalf("wait --served %s: exit %d: %s", m.ID, code, out)
 	}
 }
 
