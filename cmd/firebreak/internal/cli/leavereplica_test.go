@@ -94,5 +94,8 @@ func TestLeaveCountsTheRowsOfOwnedTables(t *testing.T) {
 		t.Errorf("a refused command has revoked the host: %v", got)
 	}
 	f.ends(0, "leave w2 --allow-shrink "+longTimeout, "iad/w2 has left")
-	f.sees(func(o outcome) bool { return ok(o) && !says("last")(o) }, "query SELECT*FROM/**/volumes"+w1)
+	// The node may be stale for a moment, but none of its answers may have the rows.
+	if got := f.sees(func(o outcome) bool { return ok(o) || says("last")(o) }, "query SELECT*FROM/**/volumes"+w1); says("last")(got) {
+		t.Errorf("the rows stay: %v", got)
+	}
 }
