@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
@@ -90,6 +91,18 @@ func TestReadyzSaysThatNoNodeOfTheHomeIsReady(t *testing.T) {
 		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1 << 30,
 	})
 	awaitAdmin(t, e, "/readyz", "No ready node of the home region iad answers")
+}
+
+func TestAnEdgeThatStillAwaitsItsFirstRouterRaisesNoAlarmAtOnce(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, routertest.StartScripted(t))
+	cfg.Admin = "127.0.0.1:0"
+	begun := time.Now()
+	e, _ := run(t, cfg)
+	awaitAdmin(t, e, "/metrics", "\nfirebreak_edge_alarms 1\n")
+	if took := time.Since(begun); took < patience.Alarm { // a stall only lengthens it
+		t.Errorf("the alarm came after %v", took)
+	}
 }
 
 // awaitAdmin waits until a page of the admin port contains a text.

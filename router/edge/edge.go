@@ -148,6 +148,7 @@ type Edge struct {
 	peers     *acmerelay.Peers // nil unless Caddy passes challenges on
 	node      io.Closer        // the connection to the region node; nil for none
 
+	opened   time.Time
 	lag      proxyLag
 	absence  proxyAbsence
 	refusals refusalAges
@@ -160,7 +161,7 @@ func New(cfg Config) (*Edge, error) {
 		return nil, errors.New("edge config: identity is missing")
 	}
 	cfg.Logger, cfg.Registry = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Registry, prometheus.NewRegistry())
-	e := &Edge{cfg: cfg, routes: cfg.servesRoutes() || template.NeedRoutes(cfg.Templates)}
+	e := &Edge{cfg: cfg, opened: time.Now(), routes: cfg.servesRoutes() || template.NeedRoutes(cfg.Templates)}
 	e.https = e.newCertificateWatcher()
 	if err := errors.Join(e.openCatalog(), e.openFacts(), cfg.Registry.Register(gauges{e})); err != nil {
 		return nil, err

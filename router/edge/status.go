@@ -140,7 +140,9 @@ func (e *Edge) alarms() (out alarm.Findings) {
 	if e.xds != nil {
 		out = append(out, e.xds.Alarms()...)
 	}
-	if err := e.catalog.Err(); err != nil {
+	err := e.catalog.Err()
+	connecting := errors.Is(err, catalog.ErrConnecting) && time.Since(e.opened) < patience.Alarm // no attempt has failed
+	if err != nil && !connecting {
 		out.Raise(alarm.EdgeHasNoRouter, alarm.Args{"detail": err.Error()})
 	}
 	return append(out, e.routeAlarms()...)
