@@ -84,7 +84,7 @@ func TestOperatorsSeeAndDecideTheRoutesOfEdgesAtTwoRouters(t *testing.T) {
 	sees("explain shop.example.com --edge e-iad", exitsWith(0, "http of app web", "no acceptance gives it"))
 	s.workers["ams"].says("withdraw next1", 0)
 	sees("route list", hasRow("shop.example.com/api", "api", "http", "active", "ams, iad", "e-ams, e-iad *$"))
-	sees("status", says("notice: at old,", "APP.anything: db. "))
+	sees("status", says("notice: at old,", "APP.anything: db, redis. "))
 	decides("route remove shop.example.com/api", prints("machines of api still claim it"))
 	sees("explain shop.example.com/api --edge e-iad", prints("leads to the service http of app web"))
 
