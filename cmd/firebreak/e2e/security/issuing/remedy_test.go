@@ -5,6 +5,7 @@ package issuing
 import (
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	names "github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
@@ -164,4 +166,40 @@ func TestAHostThatWasOffForTooLongJoinsAgainAsStatusSays(t *testing.T) {
 			}
 		}
 	}
+}
+
+var tokenCommand = regexp.MustCompile(`firebreak (token create[a-z0-9 -]*)`)
+
+func TestAnEdgeThatFollowsARefusalKeepsItsHomeAndRights(t *testing.T) {
+	f := newFleet(t)
+	edges := []string{"--role", "edge", "--region", "iad", "--read-tables"}
+	permanent, shortLived := f.Operator.Token(t, edges...), f.Operator.Token(t, append(edges, "--short-lived")...)
+	// follow joins with a token that is refused, and then with one from the nth command of the refusal.
+	follow := func(h *harness.Host, token string, nth int) {
+		t.Helper()
+		refusal := h.Try(t, append([]string{"join", token}, h.Flags()...)...)
+		commands := tokenCommand.FindAllStringSubmatch(refusal.Err, -1)
+		if refusal.Code == 0 || len(commands) <= nth {
+			t.Fatalf("want a refusal with %d commands: %v", nth+1, refusal)
+		}
+		h.Prepare(t, f.Operator.Token(t, strings.Fields(commands[nth][1])[2:]...))
+		own, err := identity.Load(h.Files("edge"))
+		harness.Check(t, err)
+		if own.Home().Region != "iad" || !own.ReadsTables() {
+			t.Errorf("after %q: the home is %+v, and the right to read tables %v", commands[nth][0], own.Home(), own.ReadsTables())
+		}
+	}
+	namesake := func(dir string) *harness.Host {
+		h := f.AddHost(dir)
+		h.Name = "e1"
+		return h
+	}
+	f.AddHost("e1").Prepare(t, permanent)
+	follow(namesake("autoscaled"), permanent, 0)
+	replacement := namesake("replacement")
+	follow(replacement, permanent, 1)
+
+	harness.Check(t, os.Remove(replacement.Files("edge").Cert))
+	follow(replacement, shortLived, 0)
+	follow(f.AddHost(names.ShortLivedName("e2", "key")), permanent, 0)
 }
