@@ -3,6 +3,7 @@ package edge_test
 import (
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -102,6 +103,27 @@ func TestAnEdgeThatStillAwaitsItsFirstRouterRaisesNoAlarmAtOnce(t *testing.T) {
 	awaitAdmin(t, e, "/metrics", "\nfirebreak_edge_alarms 1\n")
 	if took := time.Since(begun); took < patience.Alarm { // a stall only lengthens it
 		t.Errorf("the alarm came after %v", took)
+	}
+}
+
+func TestReadyzBlamesNoRouterBeforeAnAttemptHasFailed(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	node := f.Node("iad", "w1", nil)
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	begun := time.Now()
+	e, _ := run(t, edge.Config{
+		Identity: f.Source(identity.ID{Role: identity.Client, Name: "e1"}), Routers: []string{silent.Addr().String()},
+		Home: "iad", HomeNodes: []string{node.GRPC}, Admin: "127.0.0.1:0",
+		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1 << 30,
+	})
+	awaitAdmin(t, e, "/readyz", "ready\nNo router answers")
+	if took := time.Since(begun); took < patience.RouterPong { // a stall only lengthens it
+		t.Errorf("the remark came after %v", took)
 	}
 }
 

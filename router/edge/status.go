@@ -140,12 +140,19 @@ func (e *Edge) alarms() (out alarm.Findings) {
 	if e.xds != nil {
 		out = append(out, e.xds.Alarms()...)
 	}
-	err := e.catalog.Err()
-	connecting := errors.Is(err, catalog.ErrConnecting) && time.Since(e.opened) < patience.Alarm // no attempt has failed
-	if err != nil && !connecting {
+	if err := e.routerErr(); err != nil {
 		out.Raise(alarm.EdgeHasNoRouter, alarm.Args{"detail": err.Error()})
 	}
 	return append(out, e.routeAlarms()...)
+}
+
+// routerErr returns why no router answers, or nil. The first attempt to connect has some time to end.
+func (e *Edge) routerErr() error {
+	err := e.catalog.Err()
+	if errors.Is(err, catalog.ErrConnecting) && time.Since(e.opened) < patience.Alarm {
+		return nil
+	}
+	return err
 }
 
 // allAlarms adds the alarms about the disk, the crashes and the certificate.
@@ -153,7 +160,7 @@ func (e *Edge) allAlarms() alarm.Findings { return alarm.FindingsOf(e.facts.Fact
 
 // remarks returns the lines that /readyz adds to "ready".
 func (e *Edge) remarks() (lines []string) {
-	if e.catalog.Direct() {
+	if e.catalog.Direct() && e.routerErr() != nil {
 		lines = append(lines, "No router answers, so only the machines of the home region "+e.cfg.Home+" are current.")
 	}
 	if e.catalog.HomeUnreachable() {
