@@ -56,7 +56,8 @@ var tokenPages = []page{
 		means: []string{"firebreak status", `"$GUIDE_PROGRAM" status || [ $? = 4 ]`},
 		before: `for host in iad-1 iad-2 iad-4; do ssh root@$host 'systemctl stop firebreak-region && rm -r /var/lib/firebreak/region'; done
 			for host in iad-1 iad-2 iad-4; do ssh root@$host systemctl start firebreak-region; done
-			until grep 'Data lost with a disk.*iad-1' <<< "$("$GUIDE_PROGRAM" status)"; do sleep 1; done`,
+			until grep 'Data lost with a disk.*iad-1' <<< "$("$GUIDE_PROGRAM" status)"; do sleep 1; done
+			until [ "$(firebreak host list --region iad | grep -c '^iad-[124] .*ready$')" = 3 ]; do sleep 1; done # all answer again`,
 		after: `until ssh root@iad-1 firebreak machine get m-1; do sleep 1; done
 			ssh root@iad-1 firebreak machine confirm
 			until firebreak status; do sleep 1; done`,

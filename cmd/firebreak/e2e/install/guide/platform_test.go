@@ -12,7 +12,9 @@ var platformPages = []page{
 		"install -D -t bin /run/guide/bin/workerd /run/guide/bin/proxy",
 	}},
 	{name: "route.md"},
-	{name: "own-failover.md", after: "ssh root@edge-1 firebreak leave"},
+	{name: "own-failover.md", means: []string{ // a router may hear of the failed check later than the proxy
+		"firebreak explain web --edge proxy-1\n", awaited("firebreak explain web --edge proxy-1", asShown),
+	}, after: "ssh root@edge-1 firebreak leave"},
 }
 
 func TestThePathForAPlatformLeadsToAFailover(t *testing.T) {
