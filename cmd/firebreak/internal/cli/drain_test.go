@@ -71,7 +71,7 @@ func TestOneVerbDrainsAMachineAWorkerOrARegion(t *testing.T) {
 		verbCase{"drain edge/e2", exit.NotFound, "did you mean edge/e1"},
 		verbCase{"undrain e1 --json", 0, `{"edge":"e1","drained":false,"left":["e1"]}`},
 	)
-	if got := me.runs("drain", "e1", "--timeout", "3s"); !exitsWith(exit.Partial, "has not confirmed", "proxy.health")(got) {
+	if got := me.runs("drain", "e1", "--timeout", "10s"); !exitsWith(exit.Partial, "has not confirmed", "proxy.health")(got) {
 		t.Errorf("an edge without a health URL: %v", got)
 	}
 	me.sees(hasRow("edge/e1", "drained"), "route", "list")
