@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -226,13 +227,15 @@ func (h *Host) StartEdge(ctx context.Context) (err error) {
 		return fmt.Errorf("start the edge: %w", err)
 	}
 	h.edge.name = "the edge"
-	return h.edge.await(ctx, func(ctx context.Context) bool {
-		answer, err := real.Call(ctx, client, "http://"+h.Admin+"/readyz", nil)
-		if err == nil {
+	var unready error
+	err = h.edge.await(ctx, func(ctx context.Context) bool {
+		var answer io.Closer
+		if answer, unready = real.Call(ctx, client, "http://"+h.Admin+"/readyz", nil); unready == nil {
 			answer.Close()
 		}
-		return err == nil
+		return unready == nil
 	})
+	return errors.Join(err, unready)
 }
 
 // StartGo starts the program deploy/examples/proxy for some apps, and returns its host:port. It
