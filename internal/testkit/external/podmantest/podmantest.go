@@ -55,7 +55,9 @@ func Start(t testing.TB) *Podman {
 // Podman adds a bridge in 10.88.0.0/16 and firewall rules to it.
 func StartHere(t testing.TB) *Podman {
 	t.Helper()
-	return start(t)
+	p := start(t)
+	t.Cleanup(func() { p.tell("clear") }) // otherwise the rules of their ports would outlive the containers
+	return p
 }
 
 func start(t testing.TB, before ...string) *Podman {
