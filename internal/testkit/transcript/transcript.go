@@ -4,7 +4,8 @@
 //
 // An output block shows all lines of standard output and standard error, in order. "…" stands for any
 // text within a line, and a line of only "…" for any number of lines. Ids, times, durations, ports of
-// five digits, loopback addresses, blank lines and the widths of columns may differ.
+// five digits, loopback addresses, blank lines and the widths of columns may differ. So may the lines
+// in which a command says what it is waiting for, because only a slow host prints them.
 package transcript
 
 import (
@@ -82,6 +83,7 @@ var masks = []struct {
 	varying *regexp.Regexp
 	fixed   string
 }{
+	{regexp.MustCompile(`^waiting(:| for) .*`), ""},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z| UTC)?)?|\b\d\d:\d\d:\d\d(\.\d+)?`), "TIME"},
 	{regexp.MustCompile(`\b[0-9a-f]{12,}\b`), "ID"},
 	{regexp.MustCompile(`\b(\d+(\.\d+)? ?(ns|µs|ms|s|min|m|h|d))+\b`), "DURATION"},

@@ -24,7 +24,7 @@ func TestAnOutputBelongsToTheShellBlockBeforeIt(t *testing.T) {
 	}
 }
 
-func TestOnlyIdsTimesAndPortsMayDiffer(t *testing.T) {
+func TestOnlyIdsTimesPortsAndWaitsMayDiffer(t *testing.T) {
 	for _, c := range []struct {
 		shown, printed string
 		same           bool
@@ -34,6 +34,9 @@ func TestOnlyIdsTimesAndPortsMayDiffer(t *testing.T) {
 		{"a | b\n---+---\nhttp://127.0.0.1:8080", "a    | b\n-----+----\n\nhttp://127.4.0.9:8080\n", true},
 		{"join fb1_…\n…\ndone", "join fb1_xyz\none\ntwo\ndone", true},
 		{"…\ndone", "done", true},
+		{"ready", "waiting: the file is not up to date yet\nwaiting for the regions\nready", true},
+		{"ready", "waiting: the file is not up to date yet", false},
+		{"ready", "firebreak: gave up waiting for the regions\nready", false},
 		{"3 machines", "4 machines", false},
 		{"10.0.0.1:8080", "10.0.0.1:8081", false},
 		{"10.0.0.1:8080", "10.0.0.2:8080", false},
