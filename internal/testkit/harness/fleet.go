@@ -32,6 +32,9 @@ type Fleet struct {
 func New(t testing.TB) *Fleet {
 	t.Helper()
 	program := Build(t, "cmd/firebreak")
+	// The first call registers the removal of all the test's temporary directories. So they outlive
+	// the processes, which may still write to them.
+	t.TempDir()
 	dir, err := os.MkdirTemp("", "fb") // t.TempDir is too long for a unix socket
 	Check(t, err)
 	f := &Fleet{Dir: dir, Program: program}
