@@ -39,12 +39,12 @@ ifdef ONLY
 	@[ -n "$$(.ci/tagged integration -list; .ci/tagged alone -list)" ] || { echo "ONLY matches no folder or test of this tier" >&2; exit 2; }
 	@.ci/stages 'make integration-together' 'make integration-alone'
 else
-	@.ci/stages 'idle make race-build sim-memory' 'make integration-together' 'make integration-alone' 'make sim-sqlite' 'make race'
+	@.ci/stages 'idle make race-build sim-memory' 'make integration-together' 'make integration-alone' 'make sim-sqlite' 'make race-roles'
 endif
 
 .PHONY: test-idle
 test-idle: cross-compiler ## As root on an idle machine, run all targets of the third tier: several hours
-	@.ci/stages $(patsubst %,'make %',test-timing test-release test-accidents test-incidents test-probes test-routes test-spot test-hosts test-week test-kubernetes soak claims)
+	@.ci/stages $(patsubst %,'make %',test-timing race test-release test-accidents test-incidents test-probes test-routes test-spot test-hosts test-week test-kubernetes soak claims)
 
 # With more packages at once, two processors are so overloaded that handshakes can time out.
 .PHONY: integration-together
@@ -215,10 +215,14 @@ generate-check:
 	@cd proto && find . -type f ! -name checksums | LC_ALL=C sort | xargs sha256sum | cmp -s - checksums || \
 	  { echo "files in proto/ have changed since the code was last generated: run make generate" >&2; exit 1; }
 
-.PHONY: race race-build
+.PHONY: race race-roles race-build
 race: $(TOOLS)/gotestsum ## As root, after make deps, run the short tests of concurrent packages under the race detector (ONLY=folder)
 	.ci/gotest 'make race' "$$(.ci/concurrent)" -tags integration -race -short -p 4 -timeout 20m
-# Compiles these tests into the build cache, and neither links nor runs them.
+# The tests of these packages run a whole role, client or fleet in one process, so the detector also
+# watches the packages below them.
+race-roles race-build: export ONLY := ^(region|global|router|router/edge|router/catalog|internal/client|internal/dev/session|cmd/firebreak/internal/run)[ ]
+race-roles: race ## Run only the tests of whole roles under the race detector, as the integration tier does
+# Compiles the tests of race-roles into the build cache, and neither links nor runs them.
 race-build:
 	$(GO) list -tags integration -race -test -export $$(.ci/concurrent) >/dev/null
 

@@ -56,6 +56,9 @@ var scenes = []struct {
 // and runs each command as printed. The rows about contact and hosts, which are not in
 // alarm.FindingRows, are covered by cmd/firebreak/e2e/failure/incidents.
 func TestEveryCommandOfAnAlarmWorksAsPrinted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs ten regions at once in one process, whose handshakes time out under the race detector")
+	}
 	var shared stage
 	var played atomic.Int64
 	t.Run("shared", func(t *testing.T) {
