@@ -12,9 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
@@ -31,7 +32,7 @@ import (
 )
 
 const (
-	lives         = 6 // they mostly wait, so all run at once
+	lives         = 6
 	eventsPerLife = 25
 	socketsOfHost = 4 // few, so that they are reused
 )
@@ -73,13 +74,17 @@ var lifeApps = []string{"web", "api", "shop"}
 // returned after an end. An end applies at any position.
 func TestNoRouteLeadsToAnotherAppOnceWeCouldKnow(t *testing.T) {
 	t.Parallel()
-	var running sync.WaitGroup
+	// Lives mostly wait. But all their nodes share this process, and with more at once they can
+	// starve each other on a busy machine.
+	var running errgroup.Group
+	running.SetLimit(3)
 	for seed := range seeded.Range(t, lives) {
-		running.Go(func() {
+		running.Go(func() error {
 			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { newLife(t, seed).run(seed) })
+			return nil
 		})
 	}
-	running.Wait()
+	_ = running.Wait()
 }
 
 // life is a fleet in this process, and the truth about its programs.
