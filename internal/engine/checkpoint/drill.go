@@ -33,7 +33,7 @@ type drillResult struct {
 }
 
 const (
-	drillFirst = time.Hour // the first drill is at most this long after the start, if one is due
+	drillFirst = time.Hour // a drill that is due at the start runs in the second half of this time
 	drillRetry = time.Hour // wait after a drill that could not read the storage
 	drillNice  = 10        // scheduling priority of the drill's process
 )
@@ -66,7 +66,9 @@ func (s *Supervisor) runDrills(ctx context.Context) error {
 		_ = json.Unmarshal(b, &last) // treat a damaged file like a missing one
 	}
 	s.publishDrill(last)
-	wait := max(s.cfg.DrillEvery-max(time.Since(last.At), 0), rand.N(min(drillFirst, s.cfg.DrillEvery)))
+	// A node that has just started needs its disk to catch up, or to restore its region.
+	half := min(drillFirst, s.cfg.DrillEvery) / 2
+	wait := max(s.cfg.DrillEvery-max(time.Since(last.At), 0), half+rand.N(half))
 	for backoff.Wait(ctx, wait) == nil {
 		found, err := s.drill(ctx)
 		if ctx.Err() != nil {
