@@ -30,11 +30,11 @@ help:
 # Cached results are not used, because the cache does not know the programs that a test builds. Many
 # tests wait, so more packages run at once than there are processors.
 .PHONY: test
-test: compiler ## Run go test ./...: about 5 minutes, with only Go and a C compiler
+test: compiler ## Run go test ./..., with only Go and a C compiler
 	$(GO) test -count=1 -vet=off -p 4 ./...
 
 .PHONY: test-integration
-test-integration: deps ## As root on Debian, test with real proxies, sources, packages and more: about 30 minutes (ONLY=pattern)
+test-integration: deps ## As root on Debian, test with real proxies, sources, packages and more (ONLY=pattern)
 ifdef ONLY
 	@[ -n "$$(.ci/tagged integration -list; .ci/tagged alone -list)" ] || { echo "ONLY matches no folder or test of this tier" >&2; exit 2; }
 	@.ci/stages 'make integration-together' 'make integration-alone'
