@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/catalog/internal/tally"
 	"github.com/firebreak-dev/firebreak/router/catalog/trial"
 )
 
@@ -30,6 +31,7 @@ type Client struct {
 	joined   *joinDir             // nil without Config.JoinDir
 	wanted   *wanted
 	files    *files
+	counts   *tally.Tally
 	guarded  chan []netip.Addr // of size 1: the hosts to ask for admission
 	reported chan struct{}     // of size 1: report has changed
 
@@ -88,6 +90,7 @@ func New(cfg Config) (*Client, error) {
 	if source != nil {
 		c.revoked = revocation.Open(revocation.Config{Identity: source, Dir: cfg.Dir, Logger: cfg.Logger})
 	}
+	c.counts = tally.New(c.candidates)
 	c.readLockedOut()
 	c.core.KeepMetadata = cfg.Metadata
 	c.core.Place = cfg.place()

@@ -46,6 +46,7 @@ func (c *Client) Run(ctx context.Context) error {
 	if c.cfg.probes() {
 		g.Go(func() error { return c.probes.run(ctx) })
 	}
+	g.Go(func() error { return c.counts.Run(ctx) })
 	g.Go(func() error {
 		c.askForAdmission(ctx)
 		return nil

@@ -102,6 +102,10 @@ type Config struct {
 	// 2 s. A catalog with Home calls it to answer `firebreak wait`. Loaded may be nil.
 	Loaded func(ctx context.Context, app string) error
 
+	// NotCounting says why the proxy's requests are not counted, and what to do about it. It returns "" if they are,
+	// and must not block. With nil, they count as counted after the first call of Client.Count or Client.Transport.
+	NotCounting func() string
+
 	// Settings is for a proxy that has settings of its own for URLs, such as logins. For `firebreak explain`, it names
 	// those of a host name and a clean path, or says why they close that URL. It must not block, and may be nil.
 	Settings func(host, path string) (text string, closed bool)

@@ -26,6 +26,9 @@ func (c *Client) answer(ctx context.Context, q *regionv1.EdgeQuestion) *regionv1
 	if !c.cfg.AllApps && !c.wanted.has(q.GetApp()) {
 		return &regionv1.EdgeAnswer{Unconcerned: true}
 	}
+	if q.GetCounts() {
+		return c.answerCounts(q)
+	}
 	err := c.judge(ctx, q)
 	if err == nil && c.cfg.Loaded != nil {
 		if err = c.cfg.Loaded(ctx, q.GetApp()); err == nil {
@@ -33,10 +36,13 @@ func (c *Client) answer(ctx context.Context, q *regionv1.EdgeQuestion) *regionv1
 		}
 	}
 	if err != nil {
-		reason := err.Error()
-		return &regionv1.EdgeAnswer{Reason: strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")}
+		return notDone(err.Error())
 	}
 	return &regionv1.EdgeAnswer{Done: true}
+}
+
+func notDone(reason string) *regionv1.EdgeAnswer {
+	return &regionv1.EdgeAnswer{Reason: strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")}
 }
 
 func (c *Client) judge(ctx context.Context, q *regionv1.EdgeQuestion) error {

@@ -61,10 +61,20 @@ func (r *Relay) Serve(name string, stream Stream) error {
 			if waiting == nil {
 				return status.Error(codes.InvalidArgument, "an answer without a question")
 			}
-			waiting <- &regionv1.EdgeAnswer{Edge: name, Done: a.GetDone(), Unconcerned: a.GetUnconcerned(), Reason: printable.Clip(a.GetReason(), maxText)}
+			waiting <- bounded(name, a)
 			waiting = nil
 			calls = e.calls
 		}
+	}
+}
+
+// bounded returns an edge's answer under its name, without unknown fields and long texts.
+func bounded(name string, a *regionv1.EdgeAnswer) *regionv1.EdgeAnswer {
+	if counts := a.GetCounts(); counts != nil {
+		counts.ProtoReflect().SetUnknown(nil)
+	}
+	return &regionv1.EdgeAnswer{
+		Edge: name, Done: a.GetDone(), Unconcerned: a.GetUnconcerned(), Reason: printable.Clip(a.GetReason(), maxText), Counts: a.GetCounts(),
 	}
 }
 

@@ -1,4 +1,5 @@
-// Package edgequery asks the edges of a region whether they serve some machines, for `firebreak wait`.
+// Package edgequery asks the edges of a region whether they serve some machines, and how those answer, for
+// `firebreak wait` and `firebreak deploy`.
 //
 // Each edge keeps a stream open to one node of its home. The node that is asked passes the question to its own
 // edges, and over the mesh to its live peers, which ask theirs. Nothing is stored, and no router takes part.
@@ -144,7 +145,7 @@ func checked(req *regionv1.AskEdgesRequest) (*regionv1.AskEdgesRequest, error) {
 		}
 	}
 	return &regionv1.AskEdgesRequest{
-		Question:     &regionv1.EdgeQuestion{App: q.GetApp(), Worker: q.GetWorker(), Ids: q.GetIds(), Gone: q.GetGone()},
+		Question:     &regionv1.EdgeQuestion{App: q.GetApp(), Worker: q.GetWorker(), Ids: q.GetIds(), Gone: q.GetGone(), Counts: q.GetCounts()},
 		IgnoredEdges: req.GetIgnoredEdges(),
 	}, nil
 }
