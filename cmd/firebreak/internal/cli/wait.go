@@ -55,8 +55,13 @@ NAME is short for the id NAME.WORKER.REGION, and no certificate is needed.
 --served waits until each edge whose home is this region sends them traffic, and
 --gone until none does, as after 'firebreak drain'. At least one edge
 must confirm that. The command exits with 1 if an edge is down or hangs, unless
---ignore-edge names it. --gone exits with 3 if the region has no such machine.`,
-		Annotations: jsonhelp.Section(waitJSON, waitMachinesJSON),
+--ignore-edge names it. --gone exits with 3 if the region has no such machine.
+
+--verdict compares the errors of new machines with those of their app's other
+machines in the region. It exits with 1 if they are clearly worse. It takes a few
+seconds if they have many requests, and up to two minutes otherwise. If it
+cannot judge, it says so and exits with 0.`,
+		Annotations: jsonhelp.Section(waitJSON, waitMachinesJSON, waitVerdictJSON),
 		Example: `  firebreak wait w1/1/00c0ffee00c0ffee@42 --scope region --node iad/iad-1
   firebreak wait --gone m-7 --timeout 1m --node iad/iad-1`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -65,6 +70,9 @@ must confirm that. The command exits with 1 if an edge is down or hangs, unless
 				return err
 			} else if goal != 0 {
 				return e.waitForMachines(c.Context(), edgewait.Request{Goal: goal, Names: args, Ignored: machines.ignored})
+			}
+			if machines.verdict {
+				return e.waitForVerdict(c.Context(), args, machines.ignored)
 			}
 			req := &regionpb.WaitRequest{TimeoutMs: e.client.Timeout().Milliseconds()}
 			switch scope {

@@ -17,20 +17,24 @@ import (
 
 // machineWait holds the flags with which wait is about machines, and not about writes.
 type machineWait struct {
-	served, gone, ready bool
-	ignored             []string
+	served, gone, ready, verdict bool
+	ignored                      []string
 }
 
 func (w *machineWait) addFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&w.served, "served", false, "wait until the region's edges send traffic to the machines")
 	c.Flags().BoolVar(&w.gone, "gone", false, "wait until the region's edges send no traffic to the machines")
 	c.Flags().BoolVar(&w.ready, "ready", false, "wait until the node lists the machines as healthy; asks no edge")
+	c.Flags().BoolVar(&w.verdict, "verdict", false, "wait until the edges' counts show whether the machines are worse than their app's others")
 	c.Flags().StringArrayVar(&w.ignored, "ignore-edge", nil, "do not wait for the edge with this `NAME`; repeatable")
 }
 
-// goal returns zero if the wait is for writes.
+// goal returns zero if the wait is for writes, or for a verdict.
 func (w *machineWait) goal(c *cobra.Command) (goal edgewait.Goal, err error) {
 	given := 0
+	if w.verdict {
+		given++
+	}
 	for g, set := range map[edgewait.Goal]bool{edgewait.Served: w.served, edgewait.Gone: w.gone, edgewait.Ready: w.ready} {
 		if set {
 			goal = g
@@ -39,9 +43,9 @@ func (w *machineWait) goal(c *cobra.Command) (goal edgewait.Goal, err error) {
 	}
 	switch {
 	case given > 1 || given == 1 && c.Flags().Changed("scope"):
-		return 0, exit.Usagef("give only one of --served, --gone, --ready and --scope")
-	case len(w.ignored) > 0 && !w.served && !w.gone:
-		return 0, exit.Usagef("--ignore-edge needs --served or --gone")
+		return 0, exit.Usagef("give only one of --served, --gone, --ready, --verdict and --scope")
+	case len(w.ignored) > 0 && (given == 0 || w.ready):
+		return 0, exit.Usagef("--ignore-edge needs --served, --gone or --verdict")
 	}
 	return goal, nil
 }
@@ -73,19 +77,22 @@ func printMachineWait(p *printer, goal edgewait.Goal, r edgewait.Result) error {
 		}
 		var rows [][]string
 		for _, why := range r.Pending {
-			subject := "an edge"
-			switch {
-			case why.Machine != "":
-				subject = "machine " + why.Machine
-			case why.Edge != "":
-				subject = "edge " + why.Edge
-			case why.Node != "":
-				subject = "node " + why.Node
-			}
-			rows = append(rows, []string{subject, why.Reason})
+			rows = append(rows, []string{subjectOf(why), why.Reason})
 		}
 		return p.table([]string{"WAITING FOR", "BECAUSE"}, rows)
 	})
+}
+
+func subjectOf(why edgewait.Reason) string {
+	switch {
+	case why.Machine != "":
+		return "machine " + why.Machine
+	case why.Edge != "":
+		return "edge " + why.Edge
+	case why.Node != "":
+		return "node " + why.Node
+	}
+	return "an edge"
 }
 
 func machineWaitError(r edgewait.Result) error {

@@ -4,6 +4,8 @@
 // The node asks the edges that are connected to the region, and a router tells it which others should be. An
 // edge that should answer and does not keeps the wait from succeeding. So does having no edge at all.
 // The router is asked beside the wait, so a slow or silent one delays it by a second at most.
+//
+// A Judge asks the same edges how new machines answer: `firebreak wait --verdict` and `firebreak deploy`.
 package edgewait
 
 import (
@@ -64,11 +66,10 @@ type Reason struct {
 // waiter holds what one wait has learned.
 type waiter struct {
 	Request
-	node     regionpb.RegionServiceClient
+	finder
 	roster   *roster
 	deadline time.Time
 	readyAt  time.Time // of the first look at which the node listed all machines as ready
-	suffix   string    // of the ids of the node's own machines
 
 	machines map[string]*regionpb.Machine // by name, as last seen
 	seen     map[string]bool              // the edges that have answered
@@ -76,7 +77,7 @@ type waiter struct {
 
 // Wait looks until the goal is reached or the time is over. An error means that it cannot find out.
 func Wait(ctx context.Context, node regionpb.RegionServiceClient, req Request) (Result, error) {
-	w := &waiter{Request: req, node: node, machines: map[string]*regionpb.Machine{}, seen: map[string]bool{}}
+	w := &waiter{Request: req, finder: finder{node: node}, machines: map[string]*regionpb.Machine{}, seen: map[string]bool{}}
 	w.deadline = time.Now().Add(req.Timeout)
 	w.roster = &roster{node: node, begun: time.Now(), asked: make(chan struct{})}
 	if req.Goal != Ready {

@@ -16,13 +16,6 @@ import (
 
 // lookAtMachines finds the machines, and adds those that are not ready although they should be.
 func (w *waiter) lookAtMachines(ctx context.Context, r *Result) error {
-	if w.suffix == "" {
-		s, err := w.node.Status(ctx, &regionpb.StatusRequest{})
-		if err != nil {
-			return err
-		}
-		w.suffix = "." + s.GetNode() + "." + s.GetRegion()
-	}
 	for _, name := range w.Names {
 		if w.Goal == Gone && w.machines[name] != nil {
 			continue // its row may have been removed since
@@ -53,13 +46,26 @@ func whyNotReady(m machineadmin.Machine) string {
 	return why
 }
 
+// finder finds machines by their ids, and the node's own also by their names.
+type finder struct {
+	node   regionpb.RegionServiceClient
+	suffix string // of the ids of the node's own machines
+}
+
 // find returns the machine that a name stands for, or nil.
-func (w *waiter) find(ctx context.Context, name string) (*regionpb.Machine, error) {
-	for _, id := range []string{name + w.suffix, name} {
+func (f *finder) find(ctx context.Context, name string) (*regionpb.Machine, error) {
+	if f.suffix == "" {
+		s, err := f.node.Status(ctx, &regionpb.StatusRequest{})
+		if err != nil {
+			return nil, err
+		}
+		f.suffix = "." + s.GetNode() + "." + s.GetRegion()
+	}
+	for _, id := range []string{name + f.suffix, name} {
 		if fleet.MachineID(id).Check() != nil {
 			continue // too long with the suffix
 		}
-		reply, err := w.node.GetMachine(ctx, &regionpb.GetMachineRequest{Id: id})
+		reply, err := f.node.GetMachine(ctx, &regionpb.GetMachineRequest{Id: id})
 		if err != nil && status.Code(err) != codes.NotFound {
 			return nil, err
 		}
@@ -70,14 +76,26 @@ func (w *waiter) find(ctx context.Context, name string) (*regionpb.Machine, erro
 	return nil, nil
 }
 
-// questions returns one question for each app and worker of the machines.
-func (w *waiter) questions() (out []*regionpb.EdgeQuestion) {
+// questions returns the questions about the machines, as they were last seen.
+func (w *waiter) questions() []*regionpb.EdgeQuestion {
+	var machines []*regionpb.Machine
 	for _, name := range w.Names {
-		m := w.machines[name]
+		machines = append(machines, w.machines[name])
+	}
+	out := questionsAbout(machines)
+	for _, q := range out {
+		q.Gone = w.Goal == Gone
+	}
+	return out
+}
+
+// questionsAbout returns one question for each app and worker of some machines.
+func questionsAbout(machines []*regionpb.Machine) (out []*regionpb.EdgeQuestion) {
+	for _, m := range machines {
 		i := slices.IndexFunc(out, func(q *regionpb.EdgeQuestion) bool { return q.App == m.GetApp() && q.Worker == m.GetWorker() })
 		if i < 0 {
 			i = len(out)
-			out = append(out, &regionpb.EdgeQuestion{App: m.GetApp(), Worker: m.GetWorker(), Gone: w.Goal == Gone})
+			out = append(out, &regionpb.EdgeQuestion{App: m.GetApp(), Worker: m.GetWorker()})
 		}
 		out[i].Ids = append(out[i].Ids, m.GetId())
 	}
