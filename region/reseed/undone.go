@@ -87,11 +87,11 @@ func readHandwork(ctx context.Context, path string) (_ handwork, err error) {
 		}
 		traits := trait.Of(m.Metadata)
 		h.drained[describe("machine %s on %s", m.ID, m.Worker)] = traits.Drained
-		traits.Drained = false // it would change the share
+		traits.Drained = false // it would change the weight
 		ofDaemon := traits.Boot != "" || hasDaemon[m.Worker]
 		if traits.Source == "" && (traits.Fixed || !ofDaemon) {
 			h.machines[describe("%s (app %s) on %s", m.ID, m.App, m.Worker)] =
-				fmt.Sprint(m.State, m.Addresses, m.Services, traits.Share(), traits.Routes, traits.Tags)
+				fmt.Sprint(m.State, m.Addresses, m.Services, traits.EffectiveWeight(), traits.Routes, traits.Tags)
 		}
 		return nil
 	})

@@ -12,7 +12,7 @@ import (
 // version is what a pacer needs to know about one state of a machine.
 type version struct {
 	sockets uint64 // hash of its addresses and services; zero if it gets no traffic
-	route   uint64 // hash of those, and of its tags and weight
+	route   uint64 // hash of those, and of its tags, weight and share
 	size    int32  // bytes of its event on the wire
 	rank    uint8  // endpoint.Rank, or one of the ranks below; higher is worse
 }
@@ -50,6 +50,7 @@ func hashRoute(e *endpoint.Endpoint) (sockets, route uint64) {
 	}
 	sockets = h.Sum64()
 	maphash.WriteComparable(&h, e.Weight)
+	maphash.WriteComparable(&h, e.MaxShare)
 	for _, tag := range e.Tags {
 		maphash.WriteComparable(&h, tag)
 	}

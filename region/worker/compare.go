@@ -36,7 +36,7 @@ func (l *loop) compareRows(ctx context.Context) {
 		differing := maps.Clone(known) // by id: the known row, or nil
 		for _, row := range rows {
 			differing[row.Id] = known[row.Id]
-			if proto.Equal(known[row.Id], undrained(row)) {
+			if proto.Equal(known[row.Id], asPublished(row)) {
 				delete(differing, row.Id)
 			}
 		}

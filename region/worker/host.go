@@ -149,7 +149,7 @@ func (h *host) setRows(rows []*regionv1.Machine, asked bool) (relist bool) {
 	h.generation = h.place.generation
 	h.rows = make(map[string]*regionv1.Machine, len(rows))
 	for _, m := range rows {
-		row := undrained(m)
+		row := asPublished(m)
 		h.rows[row.Id] = row
 		if e := h.entries[row.Id]; e == nil && !h.ending[row.Id] {
 			h.adopt(row, asked)

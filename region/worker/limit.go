@@ -110,7 +110,7 @@ const fullTraffic = 2
 // traffic orders rows by how much traffic they get: none, only as a last resort, or their share.
 func traffic(row *regionv1.Machine) int {
 	switch traits := trait.ForTraffic(row.Metadata); {
-	case traits.Share() == 0 || row.State != started && !traits.Terminating:
+	case traits.EffectiveWeight() == 0 || row.State != started && !traits.Terminating:
 		return 0
 	case row.State == started && row.Health != failing:
 		return fullTraffic

@@ -24,6 +24,14 @@ type Machine struct {
 	HomeOnly  bool // only proxies whose home is this region use the machine
 	State     State
 
+	// Release names the version that the machine runs, so that errors can be traced to it. Empty means
+	// Image. Every proxy and operator sees it. Of a text over 64 bytes, only the end is kept.
+	Release string
+
+	// Share is the percentage of its region's traffic that the machine gets at most, from 0.001 to 100. Zero
+	// means no limit. A share that 'firebreak machine share' has set overrides it.
+	Share float64
+
 	// Origin has the parts from which the source has joined App, if other parts could give the same
 	// name: "a-b/c" for "a-b-c". A new machine is left out while its app has another origin in the region.
 	Origin string
@@ -49,7 +57,7 @@ type Machine struct {
 	EndsWithBoot bool
 
 	// Instance is a short text that changes when another machine replaces this one under the same id,
-	// but not when it is restarted. A drain ends when it changes. May be empty.
+	// but not when it is restarted. A drain or a share ends when it changes. May be empty.
 	Instance string
 
 	// Boot is any text that changes when the machine is restarted under the same id. The machine
@@ -151,7 +159,7 @@ func (m *Machine) equal(o *Machine) bool {
 	sameWeight := m.Weight == o.Weight || m.Weight != nil && o.Weight != nil && *m.Weight == *o.Weight
 	return m.ID == o.ID && m.App == o.App && m.Origin == o.Origin && m.AwaitedService == o.AwaitedService &&
 		slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services) &&
-		m.Image == o.Image && m.Metadata == o.Metadata && m.Resources == o.Resources &&
+		m.Image == o.Image && m.Release == o.Release && m.Share == o.Share && m.Metadata == o.Metadata && m.Resources == o.Resources &&
 		sameWeight && slices.Equal(m.Tags, o.Tags) && m.HomeOnly == o.HomeOnly && m.State == o.State && m.Boot == o.Boot &&
 		m.NoLastResort == o.NoLastResort && m.Unready == o.Unready && m.Fixed == o.Fixed && m.Instance == o.Instance &&
 		slices.Equal(m.Routes, o.Routes) && m.Check == o.Check && m.Health == o.Health && m.Result == o.Result

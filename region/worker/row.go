@@ -39,12 +39,12 @@ const (
 func healthOf(s check.Status) regionv1.HealthStatus { return regionv1.HealthStatus(s) }
 func statusOf(h regionv1.HealthStatus) check.Status { return check.Status(h) }
 
-// undrained returns a row that the node has sent as a daemon would write it. A drain is the node's
-// own business.
-func undrained(m *regionv1.Machine) *regionv1.Machine {
+// asPublished returns a row that the node has sent as a daemon would write it. A drain, and a share that
+// the node keeps, are the node's own business.
+func asPublished(m *regionv1.Machine) *regionv1.Machine {
 	row := writable(m)
-	if trait.ForTraffic(row.Metadata).Drained {
-		row.Metadata, _ = trait.Edit(row.Metadata, func(t *trait.Traits) { t.Drained = false }) // it has valid traits
+	if trait.ForTraffic(row.Metadata).HasKept() {
+		row.Metadata, _ = trait.Edit(row.Metadata, (*trait.Traits).DropKept) // it has valid traits
 	}
 	return row
 }
@@ -160,7 +160,12 @@ func checkText(s *sourceState, m *Machine) error {
 
 // givenTraits returns the traits that the user of a source has chosen.
 func givenTraits(s *sourceState, m *Machine) trait.Traits {
-	return trait.Traits{Weight: m.Weight, Tags: m.Tags, HomeOnly: m.HomeOnly, Source: s.Name, Name: m.Origin}
+	t := trait.Traits{Weight: m.Weight, Tags: m.Tags, HomeOnly: m.HomeOnly, Source: s.Name, Name: m.Origin}
+	t.Release = trait.ReleaseOf(m.Release, "")
+	if m.Share != 0 {
+		t.Share = new(m.Share)
+	}
+	return t
 }
 
 // traits returns the traits that follow from the description of a machine, apart from its routes.

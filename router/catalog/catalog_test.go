@@ -354,7 +354,7 @@ func many(apps, machines int) (*core.Core, []string) {
 	return co, names
 }
 
-func TestAMachineTakesAtMost310Bytes(t *testing.T) {
+func TestAMachineTakesAtMost360Bytes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("measures 40,000 machines, in one goroutine")
 	}
@@ -368,7 +368,7 @@ func TestAMachineTakesAtMost310Bytes(t *testing.T) {
 	before := heap()
 	co, _ := many(apps, machines)
 	c := catalog.Holding(co.Ready())
-	if each := (heap() - before) / (apps * machines); each > 310 {
+	if each := (heap() - before) / (apps * machines); each > 360 {
 		t.Errorf("a machine takes %d bytes", each)
 	}
 	runtime.KeepAlive(co)

@@ -32,6 +32,10 @@ import (
 //		Unreachable                  bool   // it is Failing because nobody confirms it, and its host does not answer the proxy's probes
 //		Gone                         bool   // it gets no traffic, after a probe or as an unready pod; it is listed only so that its region spills
 //		PortsAnswer                  bool   // it is Silent, but the proxy's probes find open ports in its foreign region, so that can have a share
+//		// MaxShare is the percentage of its region's traffic that it gets at most, or zero. In View.Endpoints, Weight follows it.
+//		MaxShare float32
+//		// Release names the version that it runs: its trait release, or else its image. It is printable, and may be empty.
+//		Release string
 //		// HostNames is nil if it has no label of a route, or if the catalog keeps no routes.
 //		HostNames *HostNames
 //	}

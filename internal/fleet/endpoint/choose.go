@@ -91,7 +91,7 @@ func targetsOf(candidates []Endpoint, locality, service string) (targets []Targe
 	offered, _ := Offered(candidates)
 	for i := range offered {
 		e := &offered[i]
-		targets = append(targets, Target{Endpoint: e, Rank: Rank(e, locality), Load: float64(Weight(e))})
+		targets = append(targets, Target{Endpoint: e, Rank: Rank(e, locality), Load: float64(Weight(e)), Weight: e.Weight})
 	}
 	return targets
 }

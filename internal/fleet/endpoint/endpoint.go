@@ -11,7 +11,8 @@
 //  5. The home and then each further region takes min(1, 2 × healthy ÷ started) of the traffic that
 //     is left: see divide. Some other machines are backups: see role. A healthy home has no
 //     foreign backup, so no row of another region changes its pool.
-//  6. The machines of one rank share the traffic by their loads: see Shuffle and Scale.
+//  6. The machines of one rank share the traffic by their loads: see Shuffle and Scale. A load follows the
+//     machine's weight, up to its trait share: see limitRegion.
 //
 // Select applies steps 3 to 5 for one service, and Offered for a client that chooses the
 // service itself. Choose applies all steps to a list of machines. All functions are pure. A
@@ -33,7 +34,7 @@
 //
 // A machine that is Gone counts as started, but is in no pool, and takes no address.
 //
-// No weight moves a machine to another rank. A machine of weight 0 is not a candidate, so it
+// No weight or share moves a machine to another rank. A machine of weight 0 is not a candidate, so it
 // is not sure to answer, and takes no address from another machine. Interfaces limit weights,
 // and Scale shrinks a rank to fit: templates get at most 256, and SRV records the weight times
 // 256, at most 65535, because HAProxy divides it by 256. A gRPC client of xDS gets a locality
@@ -89,6 +90,10 @@ type Endpoint struct {
 	Unreachable                  bool   // it is Failing because nobody confirms it, and its host does not answer the proxy's probes
 	Gone                         bool   // it gets no traffic, after a probe or as an unready pod; it is listed only so that its region spills
 	PortsAnswer                  bool   // it is Silent, but the proxy's probes find open ports in its foreign region, so that can have a share
+	// MaxShare is the percentage of its region's traffic that it gets at most, or zero. In View.Endpoints, Weight follows it.
+	MaxShare float32
+	// Release names the version that it runs: its trait release, or else its image. It is printable, and may be empty.
+	Release string
 	// HostNames is nil if it has no label of a route, or if the catalog keeps no routes.
 	HostNames *HostNames
 }
@@ -113,9 +118,9 @@ type Decoded struct {
 	Kept      bool // its row is from a checkpoint, so a catalog that has the machine keeps its own version
 }
 
-// Decode takes a machine and the result of trait.ForProxy for it. It allocates nothing.
+// Decode takes a machine and the result of trait.ForProxy for it. It allocates only for an unusual release.
 func Decode(m *regionv1.Machine, traits *trait.Traits) Decoded {
-	weight := traits.Share()
+	weight := traits.EffectiveWeight()
 	terminating := traits.Terminating && claim.OnlyStops(m)
 	verdict := evidence.Judge(evidence.OfTraits(m, traits)).Verdict()
 	lastResort := terminating || claim.OnlyChecksFail(m) || verdict == evidence.LastResort && m.GetRoutable()
@@ -124,7 +129,7 @@ func Decode(m *regionv1.Machine, traits *trait.Traits) Decoded {
 		Warning: m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_WARNING || traits.Unconfirmed,
 		Failing: lastResort, Terminating: terminating && !m.GetExpired(), Expired: m.GetExpired(),
 		Suspect: m.GetSuspect(), Restarting: m.GetRestarting(), Contested: m.GetContested(), Weight: uint16(weight), Tags: traits.Tags,
-		Moving: m.GetMovedTo() != "",
+		Moving: m.GetMovedTo() != "", MaxShare: float32(traits.MaxShare()), Release: trait.ReleaseOf(traits.Release, m.GetImage()),
 	}
 	sleeps := traits.Asleep && m.GetCurrent() && claim.Sleeps(m)
 	d := Decoded{Endpoint: e, Traits: traits, Kept: verdict == evidence.Kept, Asleep: sleeps && weight > 0 && verdict < evidence.LastResort}

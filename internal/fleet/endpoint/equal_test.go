@@ -13,6 +13,8 @@ func TestEveryFieldOfAMachineCountsAsAChange(t *testing.T) {
 		switch v := reflect.ValueOf(&changed[0]).Elem().FieldByIndex(field.Index); v.Kind() {
 		case reflect.String:
 			v.SetString("x")
+		case reflect.Float32:
+			v.SetFloat(1)
 		case reflect.Bool:
 			v.SetBool(true)
 		case reflect.Slice:

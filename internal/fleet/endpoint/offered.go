@@ -14,6 +14,7 @@ func offeredOf(list, candidates []Endpoint) (offered, unhealthy []Endpoint) {
 	if hasHome(list) {
 		return offeredPool(list)
 	}
+	list = withLimitedWeights(list)
 	failing := len(list) // they are last
 	for failing > 0 && list[failing-1].Failing {
 		failing--

@@ -56,7 +56,7 @@ func (o *offer) addPool(all []run, counts func(*Endpoint) bool, asBackups bool) 
 		}
 	}
 	for rank := range runs(setRanks(targets), sameRank) {
-		if spansRegions(rank) || slices.ContainsFunc(rank, func(t Target) bool { return t.Weight == 0 }) {
+		if spansRegions(rank) || slices.ContainsFunc(rank, func(t Target) bool { return t.Endpoint.Weight == 0 || t.MaxShare > 0 }) {
 			rank = scaleRuns(rank, o.list) // otherwise the shares are the weights
 		}
 		o.addRank(rank, asBackups)

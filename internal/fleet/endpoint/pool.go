@@ -126,10 +126,9 @@ func setLoads(rank []Target) {
 		for i := range rank {
 			rank[i].Load = float64(Weight(rank[i].Endpoint))
 		}
+		limitWeights(rank)
 		return
 	}
-	lightest := math.Inf(1)
-	heaviest := 0.0
 	for own := range runs(rank, sameRegion) {
 		share := 0.0
 		weights := 0.0
@@ -142,10 +141,10 @@ func setLoads(rank []Target) {
 		}
 		for i := range own {
 			own[i].Load = share * float64(Weight(own[i].Endpoint)) / weights
-			lightest = min(lightest, own[i].Load)
-			heaviest = max(heaviest, own[i].Load)
 		}
 	}
+	limited := limitLoads(rank)
+	lightest, heaviest := loadRange(rank)
 	for i := range rank {
 		if heaviest < 1.001*lightest {
 			rank[i].Load = 1 // a proxy's files need no weights then
@@ -153,6 +152,19 @@ func setLoads(rank []Target) {
 			rank[i].Load *= math.MaxUint16 / heaviest // large, so that rounding keeps the shares
 		}
 	}
+	if limited {
+		weighByLoads(rank)
+	}
+}
+
+// loadRange returns the least and the greatest Load of a rank.
+func loadRange(rank []Target) (lightest, heaviest float64) {
+	lightest = math.Inf(1)
+	for i := range rank {
+		lightest = min(lightest, rank[i].Load)
+		heaviest = max(heaviest, rank[i].Load)
+	}
+	return lightest, heaviest
 }
 
 // spansRegions reports whether several regions share a rank, for a proxy with a home.

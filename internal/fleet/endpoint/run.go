@@ -17,12 +17,12 @@ func runsOf(list []Endpoint) (all []run) {
 	return all
 }
 
-// rankAlike must compare every field that setRanks and offeredPool read.
+// rankAlike must compare every field that setRanks and offeredPool read, apart from the size of a weight.
 func rankAlike(a, b *Endpoint) bool {
 	return a.Failing == b.Failing && a.Warning == b.Warning && a.Suspect == b.Suspect && a.Restarting == b.Restarting &&
 		a.Terminating == b.Terminating && a.Expired == b.Expired && a.Unreachable == b.Unreachable && a.Gone == b.Gone &&
 		a.Silent == b.Silent && a.PortsAnswer == b.PortsAnswer && a.Backup == b.Backup && a.Distance == b.Distance &&
-		(a.Weight == 0) == (b.Weight == 0) && a.Region == b.Region && sameServices(a, b)
+		(a.Weight == 0) == (b.Weight == 0) && a.MaxShare == b.MaxShare && a.Region == b.Region && sameServices(a, b)
 }
 
 func (r run) target(list []Endpoint) Target {

@@ -17,6 +17,7 @@ type Target struct {
 	Rank      int            // a proxy uses a target only if those of lower ranks do not answer
 	Load      float64        // the targets of one rank share the traffic in this proportion
 	Share     uint16         // its Load in the range of a client; zero until Scale sets it
+	Weight    uint16         // among the targets of its region and rank: that of its Endpoint, unless the trait share changes that
 
 	role role    // used by pool
 	draw float32 // used by Shuffle
@@ -60,10 +61,14 @@ func SelectInto(room []Target, candidates []Endpoint, s Selector, locality strin
 	for i := range out {
 		t := &out[i]
 		if t.Failing && anySure {
-			return out[:i] // the failing machines are last
+			out = out[:i] // the failing machines are last
+			break
 		}
 		t.Rank = healthRank(t.Endpoint, locality)
 		t.Load = float64(Weight(t.Endpoint))
+	}
+	for rank := range runs(out, sameRank) {
+		limitWeights(rank)
 	}
 	return out
 }
@@ -82,7 +87,7 @@ func appendTargets(out []Target, candidates []Endpoint, s Selector, taken *socke
 		if !ok {
 			continue
 		}
-		t := Target{Endpoint: e, Service: service}
+		t := Target{Endpoint: e, Service: service, Weight: e.Weight}
 		for j, text := range e.Addresses {
 			addr, ok := parseAddress(text)
 			socket := netip.AddrPortFrom(addr, uint16(service.Port))

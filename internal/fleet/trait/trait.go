@@ -32,13 +32,14 @@ const (
 	terminatingKey = `"terminating"`
 	unconfirmedKey = `"unconfirmed"`
 	asleepKey      = `"asleep"`
+	shareKey       = `"share"`
 )
 
 // The texts of which metadata has one if it has a trait that some reader needs.
 var (
-	trafficKeys  = []string{weightKey, tagsKey, lastResortKey, drainedKey, terminatingKey, unconfirmedKey}
+	trafficKeys  = []string{weightKey, tagsKey, lastResortKey, drainedKey, terminatingKey, unconfirmedKey, shareKey}
 	evidenceKeys = []string{unconfirmedKey, `"restored"`, `"boot_over"`, bootOverResult}
-	proxyKeys    = slices.Concat(trafficKeys, evidenceKeys[1:], []string{routesKey, homeOnlyKey, asleepKey})
+	proxyKeys    = slices.Concat(trafficKeys, evidenceKeys[1:], []string{routesKey, homeOnlyKey, asleepKey, `"release"`})
 )
 
 // SharedWorker is the worker name under which readers get the machines with the trait Shared.
@@ -89,6 +90,10 @@ type Traits struct {
 	// so the keys that the previous release lacks must stand here in that order.
 	Fixed      bool `json:"fixed,omitempty"`       // its address stays its own when the worker's host boots
 	PortClosed bool `json:"port_closed,omitempty"` // see SetPortClosed
+
+	Release  string   `json:"release,omitempty"`   // the version that it runs, if its image does not say that: see ReleaseOf
+	Share    *float64 `json:"share,omitempty"`     // it gets at most this percentage of its region's traffic; nil means no limit
+	ShareFor string   `json:"share_for,omitempty"` // its node keeps Share for this Instance, or AnyInstance; empty if its daemon has published Share
 }
 
 // IsLastResort reports whether the machine may get traffic while it fails or stops.
@@ -121,13 +126,18 @@ func (t Traits) HasLostItsBoot() bool {
 var keys = []string{
 	"weight", "tags", "routes", "source", "name", "result", "output",
 	"home_only", "last_resort", "unready", "drained", "terminating", "asleep", "unconfirmed", "restored", "boot_over", "instance", "boot", "verify", "check", "shared",
-	"fixed", "port_closed",
+	"fixed", "port_closed", "release", "share", "share_for",
 }
 
-// Validate returns an error if the weight or a tag is out of its limits.
+// Validate returns an error if the weight, the share or a tag is out of its limits.
 func (t Traits) Validate() error {
 	if w := t.Weight; w != nil && (*w < 0 || *w > MaxWeight) {
 		return fmt.Errorf("weight %d: want a whole number from 0 to %d", *w, MaxWeight)
+	}
+	if t.Share != nil {
+		if err := CheckShare(*t.Share); err != nil {
+			return err
+		}
 	}
 	if len(t.Tags) > MaxTags {
 		return fmt.Errorf("%d tags are over the limit of %d", len(t.Tags), MaxTags)
@@ -158,6 +168,7 @@ func Parse(metadata string) (Traits, error) {
 	if err != nil { // a wrong type counts only where it changes traffic
 		err = json.Unmarshal(fields[Key], new(struct {
 			Weight     *int
+			Share      *float64
 			Tags       []string
 			HomeOnly   bool  `json:"home_only"`
 			LastResort *bool `json:"last_resort"`
@@ -165,6 +176,7 @@ func Parse(metadata string) (Traits, error) {
 	}
 	// Package json also accepts a key such as "Weight", which Traffic would not find.
 	misspelled := t.Weight != nil && !bytes.Contains(fields[Key], []byte(weightKey)) ||
+		t.Share != nil && !bytes.Contains(fields[Key], []byte(shareKey)) ||
 		t.Tags != nil && !bytes.Contains(fields[Key], []byte(tagsKey)) ||
 		t.HomeOnly && !bytes.Contains(fields[Key], []byte(homeOnlyKey)) ||
 		t.LastResort != nil && !bytes.Contains(fields[Key], []byte(lastResortKey))
@@ -206,8 +218,8 @@ func hasAny(metadata string, keys []string) bool {
 	return strings.Contains(metadata, `"`+Key+`"`) && slices.ContainsFunc(keys, func(key string) bool { return strings.Contains(metadata, key) })
 }
 
-// Share returns the weight that applies to the machine. It is 0 for a drained machine.
-func (t Traits) Share() int {
+// EffectiveWeight returns the weight that applies to the machine. It is 0 for a drained machine.
+func (t Traits) EffectiveWeight() int {
 	switch {
 	case t.Drained:
 		return 0
@@ -217,10 +229,10 @@ func (t Traits) Share() int {
 	return *t.Weight
 }
 
-// Traffic returns the Share and the tags in metadata, as ForTraffic finds them.
+// Traffic returns the EffectiveWeight and the tags in metadata, as ForTraffic finds them.
 func Traffic(metadata string) (weight int, tags []string) {
 	t := ForTraffic(metadata)
-	return t.Share(), t.Tags
+	return t.EffectiveWeight(), t.Tags
 }
 
 // HomeOnly returns that trait of metadata. Like Traffic, it is cheap if the trait is absent.

@@ -43,6 +43,11 @@ var parseCases = []struct {
 	{metadata: `{"firebreak": {"tags": ["a\nb"]}}`, err: "without control characters"},
 	{metadata: `{"firebreak": {"tags": ["` + strings.Repeat("a", 1025) + `"]}}`, err: "want 1 to 1024 bytes"},
 	{metadata: `{"firebreak": {"tags": [` + strings.Repeat(`"a",`, 128) + `"a"]}}`, err: "129 tags"},
+	{metadata: `{"firebreak": {"share": 0.25, "release": "v2"}}`, want: trait.Traits{Share: new(0.25), Release: "v2"}},
+	{metadata: `{"firebreak": {"share": 0}}`, err: "from 0.001 to 100"},
+	{metadata: `{"firebreak": {"share": 100.1}}`, err: "from 0.001 to 100"},
+	{metadata: `{"firebreak": {"share": "5%"}}`, err: "want an object such as"},
+	{metadata: `{"firebreak": {"Share": 5}}`, err: "want an object such as"},
 	{metadata: `["firebreak"]`, err: "not a JSON object"},
 }
 
@@ -113,11 +118,33 @@ func TestAClosedPortIsNeverHeldBack(t *testing.T) {
 
 // A proxy and a router of two releases compare digests of this text.
 func TestNewKeysAreWrittenAsThePreviousReleaseWritesUnknownOnes(t *testing.T) {
-	all := trait.Traits{Result: "HTTP 404", Shared: true, Fixed: true}
+	all := trait.Traits{Result: "HTTP 404", Shared: true, Fixed: true, Release: "v2", Share: new(0.5), ShareFor: "1"}
 	all.SetPortClosed(true)
 	metadata, err := trait.Set("", all)
-	const want = `{"firebreak":{"last_resort":false,"shared":true,"fixed":true,"port_closed":true}}`
+	const want = `{"firebreak":{"last_resort":false,"shared":true,"fixed":true,"port_closed":true,"release":"v2","share":0.5,"share_for":"1"}}`
 	if got := trait.WithStateOf(metadata, ""); got != want || err != nil {
 		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestAReleaseIsShortAndPrintable(t *testing.T) {
+	long := strings.Repeat("é", 100)
+	for _, c := range [][3]string{
+		{"v2", "shop:1", "v2"},
+		{"", "shop:1", "shop:1"},
+		{"a\x1b[2J\xff", "", "a [2J?"},
+		{"", long + "/shop:12", "..." + long[:52] + "/shop:12"},
+	} {
+		if got := trait.ReleaseOf(c[0], c[1]); got != c[2] || len(got) > trait.MaxRelease {
+			t.Errorf("release %q, image %q: got %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+}
+
+func TestAShareForAnotherInstanceLimitsNothing(t *testing.T) {
+	for shareFor, want := range map[string]float64{"": 5, trait.AnyInstance: 5, "1": 5, "2": 0} {
+		if got := (trait.Traits{Instance: "1", Share: new(5.0), ShareFor: shareFor}).MaxShare(); got != want {
+			t.Errorf("for %q: got %v, want %v", shareFor, got, want)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -19,11 +20,11 @@ import (
 // is stored as one string, in the format of the last-good file. The strings of an endpoint
 // are substrings of it.
 //
-// A machine with a weight or tags has two records with the same key. The first has the weight in its
-// flags, and the tags in place of addresses. In the same way, the labels of a machine's routes are in
+// A machine with a weight, a share or tags has two records with the same key. The first has the weight and
+// the share in its flags, and the tags in place of addresses. In the same way, the labels of a machine's routes are in
 // a record before those, and what a hand-over needs is in the very first.
 type claim struct {
-	data   string         // worker, id, flags, addresses, metadata if a flag says so, and services
+	data   string         // worker, id, flags, addresses, metadata and release if flags say so, and services
 	digest content.Digest // zero unless the proxy tries such rows; not in the file
 
 	// Set by put, so that a pass over a large part need not decode its claims.
@@ -42,7 +43,7 @@ const (
 	flagFailing  // only its failing health checks keep it from getting traffic
 	flagIdle     // it cannot take traffic: it is starting or stopping, or has no address or weight
 	flagMetadata // only catalogs that keep metadata set it
-	flagTraits   // the record has the weight and the tags of the claim that follows
+	flagTraits   // the record has the weight, the share and the tags of the claim that follows
 	flagRestarting
 	flagTerminating  // with flagFailing
 	flagExpired      // with flagFailing
@@ -55,11 +56,13 @@ const (
 	flagUnready      // with flagIdle: it is Gone, see endpoint.Of
 	flagDisplaced
 	flagGuarded // its host admits only the edges that have called it
+	flagRelease
 
 	flagsOfCandidates   = flagRoutable | flagFailing | flagUnready
 	flagsOfExtraRecords = flagMove | flagRoutes | flagTraits
 
 	weightShift = 16 // position of the weight in the flags of a record with flagTraits
+	shareShift  = 32 // and of the bits of Endpoint.MaxShare
 )
 
 // claimOf encodes a machine. Of one that the proxy may not use, it keeps only the key and the hand-over.
@@ -108,6 +111,9 @@ func (c *Core) claimOf(region string, m *regionv1.Machine, decoded *endpoint.Dec
 	if c.guarded.note(region, m) {
 		flags |= flagGuarded
 	}
+	if e.Release != "" {
+		flags |= flagRelease
+	}
 	asleep := decoded.Asleep
 	if asleep {
 		flags |= flagAsleep
@@ -119,13 +125,17 @@ func (c *Core) claimOf(region string, m *regionv1.Machine, decoded *endpoint.Dec
 		b = appendStrings(binary.AppendUvarint(b, flagRoutes), traits.Routes)
 		b = append(append(b, 0), key...) // no services
 	}
-	if (candidate || asleep || e.Gone) && (e.Weight > 1 || len(e.Tags) > 0) {
-		b = appendStrings(binary.AppendUvarint(b, flagTraits|uint64(e.Weight)<<weightShift), e.Tags)
+	if (candidate || asleep || e.Gone) && (e.Weight > 1 || e.MaxShare > 0 || len(e.Tags) > 0) {
+		numbers := uint64(e.Weight)<<weightShift | uint64(math.Float32bits(e.MaxShare))<<shareShift
+		b = appendStrings(binary.AppendUvarint(b, flagTraits|numbers), e.Tags)
 		b = append(append(b, 0), key...) // no services
 	}
 	b = appendStrings(binary.AppendUvarint(b, flags), m.GetAddresses())
 	if flags&flagMetadata != 0 {
 		b = varint.AppendString(b, m.GetMetadata())
+	}
+	if flags&flagRelease != 0 {
+		b = varint.AppendString(b, e.Release)
 	}
 	b = binary.AppendUvarint(b, uint64(len(m.GetServices())))
 	for _, s := range m.GetServices() {
@@ -241,6 +251,9 @@ func readRecord(d *varint.Reader) (key string, flags, services uint64) {
 		_ = d.String()
 	}
 	if flags&flagMetadata != 0 {
+		_ = d.String()
+	}
+	if flags&flagsOfExtraRecords == 0 && flags&flagRelease != 0 { // in other records, that bit is part of a number
 		_ = d.String()
 	}
 	services = d.Uvarint()
@@ -378,6 +391,7 @@ func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[
 		if flags&flagTraits != 0 {
 			tags = f.strings(tags)
 			e.Weight, e.Tags = uint16(flags>>weightShift), tags
+			e.MaxShare = math.Float32frombits(uint32(flags >> shareShift))
 			_, _, _ = f.number(), f.string(), f.string() // no services, and the key again
 			flags = f.number()
 		}
@@ -396,6 +410,9 @@ func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[
 		e.Addresses = f.stringsIn(room)
 		if flags&flagMetadata != 0 {
 			e.Metadata = f.string()
+		}
+		if flags&flagRelease != 0 {
+			e.Release = f.string()
 		}
 		if f != said {
 			said = f

@@ -72,3 +72,33 @@ func TestANewResultOfACheckChangesNoApp(t *testing.T) {
 		t.Errorf("changed: %v", changed)
 	}
 }
+
+func TestReleasesAndSharesNeedNoMetadataAndSurviveTheFile(t *testing.T) {
+	const want = `m0 "shop:1" 0, m1 "v2" 2.5, m2 "a b" 0, m3 "shop:1" 0, m4 "shop:1" 0, `
+	describe := func(c *catalog) (text string) {
+		for _, e := range c.app.Candidates {
+			if strings.HasPrefix(e.Machine, "m") {
+				text += fmt.Sprintf("%s %q %v, ", e.Machine, e.Release, e.MaxShare)
+			}
+		}
+		return text
+	}
+	withImage := func(m *regionv1.Machine) { m.Image = "shop:1" }
+	for _, keepMetadata := range []bool{false, true} {
+		c := served()
+		c.KeepMetadata = keepMetadata
+		for i, text := range []string{
+			``, `"release": "v2", "share": 2.5, "weight": 65535`,
+			`"release": "a\nb"`, `"share": -5`, `"share": 1e-300`, // of a hostile region
+		} {
+			c.feed(in("iad", machine(fmt.Sprint("m", i), fmt.Sprint("10.0.1.", i), traits(text), withImage)))
+		}
+		loaded := &catalog{Core: core.New("")}
+		if _, err := loaded.Load(c.Append(nil, "test", now), "test", now); err != nil {
+			t.Fatal(err)
+		}
+		if loaded.feed(); describe(c) != want || describe(loaded) != want {
+			t.Errorf("got %s\nand from the file %s\nwant %s", describe(c), describe(loaded), want)
+		}
+	}
+}

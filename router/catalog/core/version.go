@@ -67,7 +67,7 @@ func standIn(previous, newest string) string {
 	if had&flagsOfCandidates == 0 && flags&flagsOfCandidates != 0 {
 		return previous
 	}
-	const ofContent = flagMetadata | flagHasRoute | flagNoLastResort
+	const ofContent = flagMetadata | flagRelease | flagHasRoute | flagNoLastResort
 	flags = flags&^ofContent | had&ofContent
 	if flags&flagFailing != 0 && flags&flagNoLastResort != 0 {
 		flags = flags&^flagFailing | flagIdle
@@ -123,6 +123,9 @@ func (c claim) sockets() (addresses, services fields) {
 	f.skipStrings()
 	addresses = addresses[:len(addresses)-len(f)]
 	if flags&flagMetadata != 0 {
+		f.string()
+	}
+	if flags&flagRelease != 0 {
 		f.string()
 	}
 	return addresses, f

@@ -56,7 +56,9 @@ func (e *Entry) Proto() *poolv1.Endpoint {
 func Endpoints(targets []endpoint.Target) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		for _, t := range targets {
-			if !yield(entryOf(t.Endpoint, t.Service, t.Addr, endpoint.BackupOrder(t, targets[0]))) {
+			entry := entryOf(t.Endpoint, t.Service, t.Addr, endpoint.BackupOrder(t, targets[0]))
+			entry.weight = uint32(max(1, t.Weight))
+			if !yield(entry) {
 				return
 			}
 		}

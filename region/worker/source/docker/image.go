@@ -8,6 +8,18 @@ import (
 	"strings"
 )
 
+// release returns the image as the user has named it, and the start of its id, because a tag can move. It
+// leaves out a digest, and a name that is only the id.
+func (c *container) release() string {
+	id := strings.TrimPrefix(c.Image, "sha256:")
+	name, _, _ := strings.Cut(c.Config.Image, "@")
+	short := id[:min(len(id), shortID)]
+	if id == "" || strings.HasPrefix(id, strings.TrimPrefix(name, "sha256:")) {
+		return short
+	}
+	return name + "@" + short
+}
+
 // imageLabels returns the labels of a container's image, and never nil without an error.
 func (e engine) imageLabels(ctx context.Context, c *container) (map[string]string, error) {
 	if c.Image == "" {

@@ -58,3 +58,18 @@ func TestAContainerWithoutACheckMustListenFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReleaseTellsTwoImagesOfOneTagApart(t *testing.T) {
+	id := "3f2a9c1b7d4e" + strings.Repeat("0", 52)
+	for name, want := range map[string]string{
+		"shop:latest": "shop:latest@3f2a9c1b7d4e",
+		"registry.example/shop@sha256:" + strings.Repeat("a", 64): "registry.example/shop@3f2a9c1b7d4e",
+		"sha256:" + id: "3f2a9c1b7d4e",
+	} {
+		c := container{Image: "sha256:" + id}
+		c.Config.Image = name
+		if got := c.release(); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

@@ -70,7 +70,7 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 		return worker.Machine{}, err
 	}
 	m := worker.Machine{
-		App: composeApp(c.Config.Labels), Image: c.Config.Image, Metadata: l.metadata(),
+		App: composeApp(c.Config.Labels), Image: c.Config.Image, Release: c.release(), Metadata: l.metadata(),
 		Instance: c.ID[:min(len(c.ID), shortID)],
 		Boot:     c.State.StartedAt.UTC().Format(time.RFC3339Nano),
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -93,7 +94,7 @@ func (a *app) machine(targets []target) worker.Machine {
 	first := targets[0]
 	m := worker.Machine{
 		ID: a.namespace + "." + a.name + "." + best.name, App: a.name, Addresses: addressesOf(targets), Services: first.services,
-		Metadata: first.offer.metadata, State: best.state, Instance: best.uid[:min(len(best.uid), 8)],
+		Metadata: first.offer.metadata, State: best.state, Instance: best.uid[:min(len(best.uid), 8)], Release: releaseOf(best.name),
 	}
 	first.offer.settings.Apply(&m)
 	switch best.state {
@@ -125,6 +126,18 @@ func (a *app) machine(targets []target) worker.Machine {
 		m.NoLastResort = true
 	}
 	return m
+}
+
+// podOfReplicaSet matches the name of a Deployment's pod: the ReplicaSet, which ends with the hash of the pod's
+// template, and a random suffix. Kubernetes writes both without vowels.
+var podOfReplicaSet = regexp.MustCompile(`^(.+-[bcdf4-9]{6,10})-[bcdfghjklmnpqrstvwxz24-9]{5}$`)
+
+// releaseOf returns the ReplicaSet of a pod, or "" if its name shows none. An EndpointSlice names no image.
+func releaseOf(pod string) string {
+	if match := podOfReplicaSet.FindStringSubmatch(pod); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // bestOf returns the target that decides the state. A pod never stops terminating, so one slice that says

@@ -350,3 +350,11 @@ func FuzzAnyAnswerGivesDistinctMachinesWithAddresses(f *testing.F) {
 		}
 	})
 }
+
+func TestThePodsOfOneReplicaSetHaveOneRelease(t *testing.T) {
+	for name, want := range map[string]string{"web-7d4b9c6f85-xk2pq": "web-7d4b9c6f85", "db-0": "", "log-agent-xk2pq": ""} {
+		if got := releaseOf(name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

@@ -64,7 +64,7 @@ func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.M
 	var host own.Host
 	warned := map[string]bool{}
 	for _, r := range all {
-		m := worker.Machine{ID: r.ID, State: r.State, Boot: r.Boot, Image: r.Image}
+		m := worker.Machine{ID: r.ID, State: r.State, Boot: r.Boot, Image: r.Image, Release: r.Meta["version"]}
 		tags, dropped := cleanTags(r.Tags)
 		m.Tags = tags
 		m.Health, m.Result, m.Output = worst(r.Checks)
