@@ -71,6 +71,7 @@ func makeRules() []Rule {
 		{region, "EndBoot", writers, write},
 		{region, "Reconcile", writers, write},
 		{region, "DrainMachines", writers, write},
+		{region, "ShareMachines", writers, write},
 		{region, "Move", writers, write},
 		{region, "Destroy", writers, "destroys a machine on every worker of its region"},
 		{region, "Instructions", writers, "streams instructions to the worker daemon"},

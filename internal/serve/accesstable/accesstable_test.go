@@ -47,6 +47,7 @@ var want = map[string]string{
 	"/firebreak.region.v1.RegionService/Withdraw":        "operator local",
 	"/firebreak.region.v1.RegionService/Reconcile":       "operator local",
 	"/firebreak.region.v1.RegionService/DrainMachines":   "operator local",
+	"/firebreak.region.v1.RegionService/ShareMachines":   "operator local",
 	"/firebreak.region.v1.RegionService/Move":            "operator local",
 	"/firebreak.region.v1.RegionService/Destroy":         "operator local",
 	"/firebreak.region.v1.RegionService/Instructions":    "operator local",
@@ -121,7 +122,8 @@ var want = map[string]string{
 	"/firebreak.admin.v1.AdminService/Verify":          "operator local",
 	"/firebreak.admin.v1.AdminService/EvictWorker":     "node gateway global operator local",
 
-	"/firebreak.pool.v1.PoolService/WatchPools": "", // only an edge serves it, to its own host and without certificates
+	"/firebreak.pool.v1.PoolService/WatchPools":   "", // only an edge serves it, to its own host and without certificates
+	"/firebreak.pool.v1.PoolService/ReportCounts": "",
 
 	"/grpc.health.v1.Health/Check":                                   "node gateway global router operator client local",
 	"/grpc.health.v1.Health/List":                                    "node gateway global router operator client local",

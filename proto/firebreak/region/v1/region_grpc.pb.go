@@ -30,6 +30,7 @@ const (
 	RegionService_SetHealth_FullMethodName       = "/firebreak.region.v1.RegionService/SetHealth"
 	RegionService_SetWorker_FullMethodName       = "/firebreak.region.v1.RegionService/SetWorker"
 	RegionService_DrainMachines_FullMethodName   = "/firebreak.region.v1.RegionService/DrainMachines"
+	RegionService_ShareMachines_FullMethodName   = "/firebreak.region.v1.RegionService/ShareMachines"
 	RegionService_Move_FullMethodName            = "/firebreak.region.v1.RegionService/Move"
 	RegionService_Destroy_FullMethodName         = "/firebreak.region.v1.RegionService/Destroy"
 	RegionService_Instructions_FullMethodName    = "/firebreak.region.v1.RegionService/Instructions"
@@ -88,6 +89,10 @@ type RegionServiceClient interface {
 	// lasts whatever is published, until a machine with another trait `instance` takes the id.
 	// All of them or none; at most 1,000. NOT_FOUND if this worker lacks one.
 	DrainMachines(ctx context.Context, in *DrainMachinesRequest, opts ...grpc.CallOption) (*DrainMachinesResponse, error)
+	// ShareMachines limits the part of its region's traffic that each of some machines of this node
+	// gets. A share lasts as a drain does. All of them or none; at most 1,000. NOT_FOUND if this
+	// worker lacks one, unless the request has `before_start`.
+	ShareMachines(ctx context.Context, in *ShareMachinesRequest, opts ...grpc.CallOption) (*ShareMachinesResponse, error)
 	// Move names the worker of another region that is to take over a machine of this
 	// node. Until it does, nothing changes. See also MoveRequest.started_epoch.
 	Move(ctx context.Context, in *MoveRequest, opts ...grpc.CallOption) (*MoveResponse, error)
@@ -251,6 +256,16 @@ func (c *regionServiceClient) DrainMachines(ctx context.Context, in *DrainMachin
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DrainMachinesResponse)
 	err := c.cc.Invoke(ctx, RegionService_DrainMachines_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *regionServiceClient) ShareMachines(ctx context.Context, in *ShareMachinesRequest, opts ...grpc.CallOption) (*ShareMachinesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ShareMachinesResponse)
+	err := c.cc.Invoke(ctx, RegionService_ShareMachines_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -625,6 +640,10 @@ type RegionServiceServer interface {
 	// lasts whatever is published, until a machine with another trait `instance` takes the id.
 	// All of them or none; at most 1,000. NOT_FOUND if this worker lacks one.
 	DrainMachines(context.Context, *DrainMachinesRequest) (*DrainMachinesResponse, error)
+	// ShareMachines limits the part of its region's traffic that each of some machines of this node
+	// gets. A share lasts as a drain does. All of them or none; at most 1,000. NOT_FOUND if this
+	// worker lacks one, unless the request has `before_start`.
+	ShareMachines(context.Context, *ShareMachinesRequest) (*ShareMachinesResponse, error)
 	// Move names the worker of another region that is to take over a machine of this
 	// node. Until it does, nothing changes. See also MoveRequest.started_epoch.
 	Move(context.Context, *MoveRequest) (*MoveResponse, error)
@@ -731,6 +750,9 @@ func (UnimplementedRegionServiceServer) SetWorker(context.Context, *SetWorkerReq
 }
 func (UnimplementedRegionServiceServer) DrainMachines(context.Context, *DrainMachinesRequest) (*DrainMachinesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DrainMachines not implemented")
+}
+func (UnimplementedRegionServiceServer) ShareMachines(context.Context, *ShareMachinesRequest) (*ShareMachinesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ShareMachines not implemented")
 }
 func (UnimplementedRegionServiceServer) Move(context.Context, *MoveRequest) (*MoveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Move not implemented")
@@ -955,6 +977,24 @@ func _RegionService_DrainMachines_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(RegionServiceServer).DrainMachines(ctx, req.(*DrainMachinesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RegionService_ShareMachines_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShareMachinesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RegionServiceServer).ShareMachines(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RegionService_ShareMachines_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RegionServiceServer).ShareMachines(ctx, req.(*ShareMachinesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1429,6 +1469,10 @@ var RegionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DrainMachines",
 			Handler:    _RegionService_DrainMachines_Handler,
+		},
+		{
+			MethodName: "ShareMachines",
+			Handler:    _RegionService_ShareMachines_Handler,
 		},
 		{
 			MethodName: "Move",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
@@ -42,6 +43,29 @@ func (s *Server) DrainMachines(ctx context.Context, req *regionv1.DrainMachinesR
 		return nil, grpcError(err)
 	}
 	return &regionv1.DrainMachinesResponse{Written: drainProto(w), Ids: idStrings(ids)}, nil
+}
+
+// ShareMachines implements the service.
+func (s *Server) ShareMachines(ctx context.Context, req *regionv1.ShareMachinesRequest) (*regionv1.ShareMachinesResponse, error) {
+	names, err := checkIDs(req.GetIds())
+	if err != nil {
+		return nil, grpcError(err)
+	}
+	if err := trait.CheckShare(req.GetPercent()); err != nil {
+		return nil, grpcError(&invalidError{err})
+	}
+	if err := s.waitLoaded(ctx); err != nil {
+		return nil, grpcError(err)
+	}
+	set := s.Ledger.SetShare
+	if req.GetBeforeStart() {
+		set = s.Ledger.SetShareBeforeStart
+	}
+	w, ids, err := set(ctx, names, req.GetPercent())
+	if err != nil {
+		return nil, grpcError(err)
+	}
+	return &regionv1.ShareMachinesResponse{Written: writtenProto(w), Ids: idStrings(ids)}, nil
 }
 
 // drainWorker drains this node's worker, or undrains it.

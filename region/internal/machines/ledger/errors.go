@@ -31,7 +31,7 @@ func (e *UnknownError) Error() string {
 	return fmt.Sprintf("machine %q does not run on worker %q", e.ID, e.Worker)
 }
 
-// MetadataError refuses to drain a machine whose metadata cannot hold traits.
+// MetadataError refuses a drain or a share of a machine whose metadata cannot hold traits.
 type MetadataError struct {
 	ID  fleet.MachineID
 	Err error

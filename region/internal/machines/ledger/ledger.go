@@ -5,7 +5,7 @@
 // Only the worker's own daemon publishes its machines, and they end with the host's boot
 // unless they are fixed. Epochs are computed from the existing rows. A full list that would end most machines is refused unless the caller
 // allows it. Take-overs, moves and destroys follow the rules of package claim. Only an
-// operator drains a machine, and no publication of the same instance undoes that.
+// operator drains a machine. No publication of the same instance undoes that, or a share that SetShare has set.
 //
 // A write that fits into one changeset is atomic. A larger one is validated completely
 // and then written in parts, sorted by id; if the node crashes in between, the caller

@@ -20,11 +20,7 @@ import (
 // cannot start again.
 const keepDestroyedFor = 24 * time.Hour
 
-// The row of a drained machine is kept for at least keepDrainedFor after its end, so that the machine
-// is still drained when it restarts. The time counts from the node's start if that is later.
-const keepDrainedFor = 24 * time.Hour
-
-// All ended rows are read once per fullRoundInterval to find destroyed and drained machines
+// All ended rows are read once per fullRoundInterval to find destroyed and kept rows
 // that may be deleted. A host that runs jobs has many of them.
 const fullRoundInterval = time.Minute
 
@@ -54,13 +50,13 @@ func NewRemover(l *Ledger) *Remover {
 
 // RemoveEnded deletes the rows of ended machines that every live node has received.
 // Rows of destroyed machines are deleted a day later, if no worker claims the machine
-// by then, and so are those of drained machines. RemoveEnded returns how many rows it deleted, and whether others (waiting >
+// by then, and those with a drain or a share after keptFor. RemoveEnded returns how many rows it deleted, and whether others (waiting >
 // 0) wait for a node.
 func (r *Remover) RemoveEnded(ctx context.Context) (removed, waiting int, err error) {
 	now := r.cfg.Now()
 	if now.Before(r.nextFullRound) {
 		ids := r.cfg.Index.RemovableEnds(r.cfg.Worker)
-		ids = slices.DeleteFunc(ids, func(id fleet.MachineID) bool { return r.ends[id].drained }) // left to the full rounds
+		ids = slices.DeleteFunc(ids, func(id fleet.MachineID) bool { return r.ends[id].kept > 0 }) // left to the full rounds
 		if len(ids) == 0 {
 			return 0, 0, nil
 		}
@@ -93,14 +89,14 @@ func (r *Remover) removeRound(ctx context.Context, ids []fleet.MachineID) (remov
 // endedRow identifies the end of a machine and has the time when this node first saw
 // it, or that of the destroy.
 type endedRow struct {
-	why     claim.EndReason
-	epoch   uint64
-	drained bool
-	at      time.Time
+	why   claim.EndReason
+	epoch uint64
+	kept  time.Duration // see keptFor
+	at    time.Time
 }
 
 func (e endedRow) matches(m table.Machine) bool {
-	return !e.at.IsZero() && e.why == m.Why && e.epoch == m.Epoch && e.drained == holdsDrain(m)
+	return !e.at.IsZero() && e.why == m.Why && e.epoch == m.Epoch && e.kept == keptFor(m)
 }
 
 // endedFor returns how long this node has known that a machine ended.
@@ -138,7 +134,7 @@ func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out
 			if m.DestroyedAt > 0 { // from here on the monotonic clock counts
 				seen = seen.Add(min(0, time.UnixMilli(m.DestroyedAt).Sub(seen)))
 			}
-			r.ends[m.ID] = endedRow{why: m.Why, epoch: m.Epoch, drained: holdsDrain(m), at: seen}
+			r.ends[m.ID] = endedRow{why: m.Why, epoch: m.Epoch, kept: keptFor(m), at: seen}
 		}
 		if !hidden[m.ID] && len(out) < removalsPerRound && r.oldEnough(m) && !r.ledger.mustStay(m) {
 			out = append(out, m.ID)
@@ -161,8 +157,8 @@ func (r *Remover) oldEnough(m table.Machine) bool {
 	if own := m.Claim(r.cfg.Region); own.IsForward() && isNeededForward(own, r.cfg.Index.MachineRows(m.ID)) {
 		return false // so it does not count as waiting for a node
 	}
-	if r.ends[m.ID].drained {
-		return r.endedFor(m.ID) >= timescale.Of(keepDrainedFor)
+	if kept := r.ends[m.ID].kept; kept > 0 {
+		return r.endedFor(m.ID) >= timescale.Of(kept)
 	}
 	return m.Why != claim.Destroyed || r.endedFor(m.ID) >= timescale.Of(keepDestroyedFor)
 }
