@@ -41,6 +41,7 @@ var pure = []string{
 	"internal/fleet/trait",
 	"internal/fleet/certexpiry",
 	"internal/fleet/alarm",
+	"internal/fleet/app/requestcount",
 	"internal/engine/replication",
 	"region/handover",
 	"region/report",

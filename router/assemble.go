@@ -155,7 +155,7 @@ func (r *Router) newStatus() *ownstatus.Describer {
 		Fleet: cfg.Fleet, Node: cfg.Node, Version: cfg.Version, Identity: cfg.Identity,
 		Directory: r.directory, Facts: r.facts, Transit: &r.transit, EdgeReports: r.clients.Reports, Warnings: r.canaries.Warnings,
 		Contested: r.watches.Contested, CanaryCounts: r.canaries.Counts, LastSnapshot: r.monitor.Last,
-		Watches: r.hub.ClientCount,
+		Watches: r.hub.ClientCount, Requests: r.clients.Requests,
 		Alarms: func() alarm.Findings {
 			orders := r.directory.OrderAlarms(r.clients.Reports())
 			return slices.Concat(r.control.Alarms(), r.directory.Alarms(), orders, r.watches.Alarms(), r.canaries.Alarms(), r.clients.Alarms())

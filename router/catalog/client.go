@@ -47,6 +47,7 @@ func (c *Client) Run(ctx context.Context) error {
 		g.Go(func() error { return c.probes.run(ctx) })
 	}
 	g.Go(func() error { return c.counts.Run(ctx) })
+	g.Go(func() error { return c.sendCounts(ctx) })
 	g.Go(func() error {
 		c.askForAdmission(ctx)
 		return nil

@@ -29,18 +29,6 @@ type Report struct {
 	// ServesAllApps says that a proxy without Config.Routes serves apps by their names.
 	// `firebreak status` then lists those that have no route.
 	ServesAllApps bool
-
-	// Requests is shown on the router's page, and raises a warning if many fail. A proxy that
-	// counts them sets a new report every second or so.
-	Requests Requests
-}
-
-// Requests counts the requests that a proxy has answered in the last few seconds.
-type Requests struct {
-	Window   time.Duration // the time that the counts cover; zero if the proxy does not count
-	Sent     uint32
-	Failed   uint32 // no machine answered, or one answered with a status of 500 or above
-	WorstApp string // the app with the most failures; may be empty
 }
 
 // Alarm is a problem that needs an operator.
@@ -100,9 +88,6 @@ func (r *Report) proto() *routerv1.EdgeReport {
 	}
 	if _, err := proto.Marshal(r.Facts); err == nil {
 		out.Facts = r.Facts
-	}
-	if q := r.Requests; q.Window > 0 {
-		out.Requests = &routerv1.Requests{Sent: q.Sent, Failed: q.Failed, WindowMs: uint32(q.Window.Milliseconds()), WorstApp: valid(q.WorstApp)}
 	}
 	if !r.CertificateEnds.IsZero() {
 		out.CertificateEndsUnixMs = r.CertificateEnds.UnixMilli()

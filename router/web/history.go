@@ -33,7 +33,7 @@ var historyParameters = map[string]string{
 	"before": "only changes whose 'number' is below this value; if an answer is truncated, pass its first number to get the previous page",
 	"from":   "only changes at or after this time, in Unix milliseconds",
 	"what":   "only changes whose field 'what' has one of these values, separated by commas, as in alarm,action",
-	"app":    "only changes of this app, including its alarms and canary waits; * gives those two for all apps",
+	"app":    "only changes of this app, including its alarms, warnings and canary waits; * gives those three for all apps",
 	"limit":  "return only the newest N changes: 1,000 by default, at most 10,000",
 }
 

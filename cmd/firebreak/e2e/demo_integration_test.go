@@ -66,12 +66,16 @@ func TestTheDemoShowsABadDeployAndADeadRegion(t *testing.T) {
 	}
 	d.prints(iad, `"region":"iad".*broken version`)
 	d.prints(ams, `"region":"ams".*"machine":"working-`)
-	d.prints("firebreak status", `^.*Requests fail: checkout in iad`)
-	if status := d.host.Try(t, "status").Out; regexp.MustCompile(`edges of (ams|nrt)`).MatchString(status) {
+	d.prints("firebreak status", `^.*Requests fail: checkout \(release checkout:v2\) in iad`)
+	d.prints("firebreak status", `checkout +ams +[\d.]+ +0 of \d+`)
+	d.prints("firebreak explain checkout", `(?s)checkout:v2 +iad +[\d.]+ +\d+ of \d+ \(100.0 %\).*firebreak deploy --rollback`)
+	d.prints("firebreak events", `! Requests fail: checkout \(release checkout:v2\) in iad`)
+	if status := d.host.Try(t, "status").Out; regexp.MustCompile(`in (ams|nrt) failed`).MatchString(status) {
 		t.Errorf("a healthy region looks bad:\n%s", status)
 	}
 	d.host.Run(t, "dev", "ctl", "heal")
 	d.host.Observe(t, "", "status", "--strict")
+	d.prints("firebreak events --app checkout", `cleared: Requests fail: checkout in iad`)
 
 	d.host.Run(t, "dev", "ctl", "kill", "region", "iad")
 	d.prints("firebreak status", `(?s)^[^\n]*Region down.*Not\s+affected:\s+ams\s+and\s+nrt`)

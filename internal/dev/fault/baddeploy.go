@@ -27,6 +27,14 @@ func Broken(m devfleet.Machine) bool {
 	return m.App == DeployApp && strings.HasPrefix(string(m.ID), brokenPrefix)
 }
 
+// DeployImage returns the image of a machine of DeployApp, which names its release.
+func DeployImage(m devfleet.Machine) string {
+	if Broken(m) {
+		return "checkout:v2"
+	}
+	return "checkout:v1"
+}
+
 // badDeploy gives every worker one machine of DeployApp. Those of the target are broken.
 func (f *Faults) badDeploy(ctx context.Context, in injection) error {
 	w := f.cfg.World

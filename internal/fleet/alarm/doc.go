@@ -23,9 +23,10 @@
 //
 // # Warnings
 //
-// A [Warner] finds problems that must stop no script: a spill, an app that is short of healthy machines,
-// a route with settings at some edges only, and what processes report as a warning. Its results have the form
-// of alarms, but rows, lists and wire fields of their own, and no effects. Routers do not save them.
+// A [Warner] finds problems that must stop no script: a spill, an app that is short of healthy machines or
+// whose errors have risen sharply, a route with settings at some edges only, and what processes report as a
+// warning. Its results have the form of alarms, but rows, lists and wire fields of their own, and no effects.
+// Routers save only each [Failure]: they find the other warnings again from the facts.
 // [Problems] puts alarms and warnings in one order, and [Headline] sums them up for status, top and the page.
 //
 // # Thresholds

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -14,6 +15,7 @@ type Fleet struct {
 	Starved   bool    // the observer has hardly run, so its timeouts prove nothing
 	Processes []Process
 	Regions   []Region
+	Requests  []requestcount.App // at all edges
 }
 
 // The roles of processes.
@@ -69,8 +71,7 @@ type Report struct {
 
 	HomeFallback string // an edge: why it takes its home's machines from a router; empty if it does not
 
-	Spills   []Spill  // of an edge
-	Requests Requests // of an edge
+	Spills []Spill // of an edge
 }
 
 // Check is what an edge's router knows of the edge's check.

@@ -1,113 +1,127 @@
 package alarm
 
 import (
-	"cmp"
-	"strconv"
+	"fmt"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 )
 
-// The kind and the cause of the warning about failed requests. Only proxies that count requests raise it.
+// The kind and the cause of the warning about an app whose errors have risen sharply.
 const (
 	FailedRequests Kind  = "requests"
 	RequestsFail   Cause = "requests-fail"
 )
 
-// A home gets the warning if both limits are reached. The count keeps a few requests on a quiet night from raising it.
 const (
-	minFailedRequests = 10
-	minFailedPercent  = 20
+	maxFailingApps = 20 // warnings of one region
+
+	// enoughAtHome is the number of requests at which a region's own edges alone judge its app.
+	enoughAtHome = 50
 )
 
 var requestsFailRow = Row{
 	Cause: RequestsFail, Kind: FailedRequests, Severity: Warning, Alert: "FirebreakRequestsFail", Title: "Requests fail",
 	Text: []string{
-		"At the edges of {region}, {failed} of {sent} requests failed in the last {window}.",
-		`App "{app}" has the most failures.`,
+		`In the last minute, {failed} requests to app "{app}" in {region} failed.`,
+		`Requests to app "{app}" in {region} have failed, and too few have succeeded since {last_failed} to show that this is over.`,
+		"Release {release} failed {of_release}, and the others {of_others}.",
+		"All went to release {only_release}.",
+		"No release of {unblamed} stands out, so look at what they share, such as a database.",
+		"Only edges outside {far_region} have counted this, so the network may be at fault.",
 	},
 	Steps: []Step{
-		{Text: "If you have just deployed in {region}, roll that back. Machines that pass their checks keep their traffic, even if they answer with errors."},
+		{Text: "If you have just deployed {release}, take it back. After a deploy by Firebreak, run this in the Compose project on each host", Command: firebreak("deploy", "--rollback")},
+		{Text: "Read the logs of {app}. Machines that pass their checks keep their traffic, even if they answer with errors."},
 		explainApp,
 	},
 }
 
-// Requests counts the requests that one or more edges have answered in the last few seconds.
-type Requests struct {
-	Window   time.Duration // the time that the counts cover; zero if nobody counts
-	Sent     uint64
-	Failed   uint64
-	WorstApp string // the app with the most failures; may be empty
-}
+// errorRates follows the errors of all apps that have had requests lately.
+type errorRates map[requestcount.Key]*errorRate
 
-// RequestsFromProto reads the counts in an edge's report, which may be nil.
-func RequestsFromProto(r *routerv1.Requests) Requests {
-	return Requests{
-		Window: time.Duration(r.GetWindowMs()) * time.Millisecond,
-		Sent:   uint64(r.GetSent()), Failed: uint64(r.GetFailed()), WorstApp: r.GetWorstApp(),
+// Failures returns the state of the current warnings about failed requests.
+func (w *Warner) Failures() []Failure { return w.failures }
+
+// RestoreFailures continues the warnings of an earlier run. Call it before Find.
+func (w *Warner) RestoreFailures(all []Failure, now time.Time) {
+	w.rates = errorRates{}
+	for _, f := range all {
+		w.rates[f.Key] = &errorRate{failure: &f, failedAt: now}
 	}
 }
 
-// RequestsByHome adds up the counts of the edges that answer. An edge without a home counts for no region.
-// The worst app of a home is that of its edge with the most failures.
-func RequestsByHome(processes []Process) map[string]Requests {
-	out := map[string]Requests{}
-	mostFailed := map[string]uint64{}
-	for _, p := range processes {
-		own := p.Report.Requests
-		if !p.Answers || p.Home == "" || own.Window == 0 {
-			continue
+// requestWarnings returns a warning for each app and region whose errors have risen sharply.
+// A drained region gets them too, because it may still serve.
+func (w *Warner) requestWarnings(f Fleet, before errorRates) []Alarm {
+	counts := map[requestcount.Key]requestcount.App{}
+	w.rates = errorRates{}
+	maps.Copy(w.rates, before)
+	for _, a := range f.Requests {
+		counts[a.Key] = a
+		if a.App != "" && w.rates[a.Key] == nil {
+			w.rates[a.Key] = &errorRate{}
 		}
-		sum := out[p.Home]
-		sum.Window = max(sum.Window, own.Window)
-		sum.Sent += own.Sent
-		sum.Failed += own.Failed
-		if own.Failed > mostFailed[p.Home] {
-			mostFailed[p.Home] = own.Failed
-			sum.WorstApp = own.WorstApp
-		}
-		out[p.Home] = sum
 	}
-	return out
-}
-
-func (r Requests) manyFail() bool {
-	return r.Failed >= minFailedRequests && 100*r.Failed >= minFailedPercent*r.Sent
-}
-
-// requestWarnings returns a warning for each home where many requests fail, and notes since when they do.
-// A drained region gets one too, because its edges still serve.
-func (w *Warner) requestWarnings(f Fleet, before Warner) []Alarm {
-	byHome := RequestsByHome(f.Processes)
-	w.failing = map[string]time.Time{}
 	out := []Alarm{}
-	for _, r := range f.Regions {
-		if counts := byHome[r.Name]; counts.manyFail() {
-			since := cmp.Or(before.failing[r.Name], f.Now)
-			w.failing[r.Name] = since
-			warning := counts.warning(r.Name)
-			warning.SinceMS = since.UnixMilli()
-			warning.AgeMS = f.Now.Sub(since).Milliseconds()
-			out = append(out, warning)
+	shown := map[requestcount.Origin]int{}
+	for _, key := range slices.SortedFunc(maps.Keys(w.rates), requestcount.Key.Compare) {
+		rate := w.rates[key]
+		rate.observe(counts[key], f.Now)
+		if rate.failure == nil && f.Now.Sub(rate.countedAt) > keepFor {
+			delete(w.rates, key)
+		}
+		if rate.failure != nil && !w.isJudgedAtHome(key, counts) && shown[key.Origin] < maxFailingApps {
+			shown[key.Origin]++
+			w.failures = append(w.failures, *rate.failure)
+			out = append(out, rate.failure.warning(counts[key], rate.failedAt, f.Now))
 		}
 	}
 	return out
 }
 
-func (r Requests) warning(region string) Alarm {
-	args := Args{
-		"region": region, "failed": strconv.FormatUint(r.Failed, 10), "sent": strconv.FormatUint(r.Sent, 10),
-		"window": r.Window.String(),
+// isJudgedAtHome reports whether a key has foreign counts that those of the region's own edges make needless.
+func (w *Warner) isJudgedAtHome(key requestcount.Key, counts map[requestcount.Key]requestcount.App) bool {
+	if !key.Foreign {
+		return false
 	}
-	subject := region
-	if fleet.App(r.WorstApp).Check() == nil {
-		args["app"] = r.WorstApp
-		subject = r.WorstApp + " in " + region
+	key.Foreign = false
+	warnsAtHome := w.rates[key] != nil && w.rates[key].failure != nil
+	return warnsAtHome || counts[key].Requests >= enoughAtHome
+}
+
+func (f Failure) warning(a requestcount.App, failedAt, now time.Time) Alarm {
+	args := Args{"app": f.App, "region": f.Region, "release": f.Release}
+	outOf := func(c requestcount.Counts) string { return fmt.Sprintf("%d of %d", c.Errors, c.Requests) }
+	named := slices.IndexFunc(a.Releases, func(r requestcount.Release) bool { return r.Name == f.Release })
+	switch {
+	case a.Errors == 0:
+		args["last_failed"] = failedAt.UTC().Format(time.TimeOnly) + " UTC"
+	case f.Release == "" && len(a.Releases) > 1:
+		args["unblamed"] = f.App
+	case named >= 0 && len(a.Releases) == 1:
+		args["only_release"] = f.Release
+	case named >= 0:
+		args["of_release"] = outOf(a.Releases[named].Counts)
+		args["of_others"] = outOf(a.Minus(a.Releases[named].Counts))
 	}
-	t := New(RequestsFail, []string{regionPlace(region)}, args)
-	t.ID = regionPlace(region) + ":" + string(RequestsFail)
-	t.Region = region
-	t.Title = requestsFailRow.Title + ": " + subject
+	if a.Errors > 0 {
+		args["failed"] = outOf(a.Counts)
+	}
+	if f.Foreign {
+		args["far_region"] = f.Region
+	}
+	subject := f.App
+	if f.Release != "" {
+		subject += " (release " + f.Release + ")"
+	}
+	t := New(RequestsFail, []string{regionPlace(f.Region)}, args)
+	t.ID = regionPlace(f.Region) + ":" + string(RequestsFail) + ":" + f.App
+	t.Region = f.Region
+	t.Title = requestsFailRow.Title + ": " + subject + " in " + f.Region
+	t.SinceMS = f.SinceMS
+	t.AgeMS = now.UnixMilli() - f.SinceMS
 	return t
 }

@@ -17,7 +17,9 @@ type Warner struct {
 	spills  map[spillKey]time.Time // since when each unplanned spill is known
 	planned map[spillKey]bool      // the spills that are put down to a drain
 	drains  map[drainKey]time.Time // since when each drained worker is known
-	failing map[string]time.Time   // since when requests fail, by home
+
+	rates    errorRates
+	failures []Failure // of the last result
 }
 
 // Find returns the current warnings, the most urgent first. Call it with each new state of the fleet.
@@ -25,7 +27,7 @@ func (w *Warner) Find(fleet Fleet) []Alarm {
 	spills := spillsByHome(fleet.Processes)
 	before := *w
 	*w = Warner{spills: map[spillKey]time.Time{}, planned: map[spillKey]bool{}, drains: map[drainKey]time.Time{}}
-	out := w.requestWarnings(fleet, before)
+	out := w.requestWarnings(fleet, before.rates)
 	for _, r := range fleet.Regions {
 		if r.isAvoided() {
 			continue

@@ -135,7 +135,6 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	out.ClosedPaths = boundedPaths(r.GetClosedPaths())
 	out.OpenRegions = boundedRegions(r.GetOpenRegions())
 	out.LaterOrders = boundedOrders(r.GetLaterOrders())
-	out.Requests = boundedRequests(r.GetRequests())
 	if from, ok := peer.FromContext(ctx); ok {
 		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
 	}
@@ -161,17 +160,6 @@ func boundedOrders(all []*routerv1.RegionInfo) (out []*routerv1.RegionInfo) {
 		}
 	}
 	return out
-}
-
-// boundedRequests returns a client's counts within the limits, or nil if they cover no time.
-func boundedRequests(r *routerv1.Requests) *routerv1.Requests {
-	if r.GetWindowMs() == 0 {
-		return nil
-	}
-	return &routerv1.Requests{
-		Sent: r.GetSent(), Failed: min(r.GetFailed(), r.GetSent()), WindowMs: r.GetWindowMs(),
-		WorstApp: printable.Clip(r.GetWorstApp(), maxWordBytes),
-	}
 }
 
 // boundedSpill returns a spill within the limits.

@@ -2,7 +2,7 @@
 // It moves messages between each stream and its hub.Client, which decides what the client gets. A
 // client that reads slowly delays no other one.
 //
-// An edge also uses its stream to report its own state, and to answer questions about its routes.
+// An edge also uses its stream to report its own state and its requests, and to answer questions about its routes.
 // The package cuts each report to fixed limits, and keeps the latest one of each connection.
 package clientwatch
 
@@ -48,6 +48,7 @@ func (m *Metrics) timed(region fleet.Region, s transit.Sample) {
 type Server struct {
 	cfg     Config
 	reports edgeReports
+	counts  requestCounts
 }
 
 // NewServer returns a server without clients.

@@ -38,6 +38,7 @@ type clientWatch struct {
 
 	holder       identity.Holder // of its certificate; constant
 	home         identity.Home   // in its certificate
+	region       string          // its home, unless its certificate contradicts that
 	reader       bool            // a person, who is neither an edge nor a canary
 	saidGoodbye  bool
 	clockAheadMS int64 // according to its last report
@@ -63,6 +64,7 @@ func (s *Server) Watch(stream routerv1.RouterService_WatchServer) error {
 	w := &clientWatch{server: s, stream: stream, wakeup: make(chan struct{}, 1), transit: s.cfg.Transit.NewClient()}
 	w.holder, _ = identity.HolderOf(certificate) // the handshake has checked it
 	w.home = identity.HomeOf(certificate)
+	w.region = hello.GetHome()
 	w.routes = newRouteWatch(hello)
 	w.sender = newSender(hello, stream.Send, w.transit)
 	defer w.transit.Close()
@@ -77,6 +79,7 @@ func (s *Server) Watch(stream routerv1.RouterService_WatchServer) error {
 	})
 	defer w.client.Close()
 	defer w.depart()
+	defer s.counts.remove(w)
 	requests := requestQueue{make(chan *routerv1.WatchRequest, watchRequests), semaphore.NewWeighted(watchRequestBytes)}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
@@ -187,6 +190,10 @@ func (w *clientWatch) handle(req *routerv1.WatchRequest) error {
 		report.ClockAheadMs, w.clockAheadMS = max(report.GetClockAheadMs(), min(0, w.clockAheadMS)), report.GetClockAheadMs()
 		report.KeepsRoutes = w.routes.questions != nil
 		w.server.reports.set(w, report)
+	case *routerv1.WatchRequest_RequestCounts:
+		if !w.reader {
+			w.server.counts.set(w, w.region, part.RequestCounts.GetCounts())
+		}
 	case *routerv1.WatchRequest_RouteTable:
 		w.routes.answered(part.RouteTable)
 	case *routerv1.WatchRequest_Confirmation:

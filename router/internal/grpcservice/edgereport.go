@@ -43,7 +43,6 @@ func shortened(all []*routerv1.EdgeReport) (out []*routerv1.EdgeReport) {
 				Name: r.GetName(), Permanent: r.GetPermanent(), NotReady: r.GetNotReady(), Metrics: r.GetMetrics(),
 				CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(), Instance: r.GetInstance(), KeepsRoutes: r.GetKeepsRoutes(),
 				CheckBrokenMs: r.GetCheckBrokenMs(), CheckFailure: r.GetCheckFailure(), ProbeFindingCount: r.GetProbeFindingCount(),
-				Requests: r.GetRequests(),
 			}
 		}
 		if hasProbeResults(whole) {

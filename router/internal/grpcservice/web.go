@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/applist"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
@@ -58,7 +59,17 @@ func (v webRouter) Collect(ctx context.Context, app fleet.App, newest bool) (*ro
 }
 
 // AppHealth implements [web.Router].
-func (v webRouter) AppHealth(ctx context.Context) *applist.List { return v.cfg.Apps.AppHealth(ctx) }
+func (v webRouter) AppHealth(ctx context.Context) *applist.List {
+	failing := map[string]bool{}
+	if last := v.cfg.Monitor.Last(); last != nil {
+		for _, w := range last.Fleet.Warnings {
+			if w.Cause == alarm.RequestsFail {
+				failing[w.Args["app"]] = true
+			}
+		}
+	}
+	return v.cfg.Apps.AppHealth(ctx).WithFailing(failing)
+}
 
 // AppHistory implements [web.Router].
 func (v webRouter) AppHistory(ctx context.Context, app fleet.App, asked apphistory.Interval) (history.AppHistory, error) {

@@ -6,6 +6,7 @@
 package ownstatus
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
@@ -22,6 +24,9 @@ import (
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
+
+// maxRequestBytes limits the request counts in a status.
+const maxRequestBytes = 1 << 20
 
 // Config configures a Describer. All fields but Version are required.
 type Config struct {
@@ -37,6 +42,9 @@ type Config struct {
 	Alarms      func() alarm.Findings         // of the router's parts; Facts adds those of the host
 	Warnings    func() alarm.Findings
 
+	// Requests returns what the edges that follow this router have counted in some regions.
+	Requests func([]fleet.Region) []requestcount.App
+
 	// Only the gauges use these.
 	Contested    func() int                 // returns the number of machines that run in several regions
 	CanaryCounts func() (ready, raised int) // proxies that can be canaries, and waits that are alarms
@@ -49,12 +57,12 @@ type Describer struct{ cfg Config }
 // NewDescriber returns a Describer.
 func NewDescriber(cfg Config) *Describer { return &Describer{cfg: cfg} }
 
-// Register registers the gauges of the router and of the edges.
+// Register registers the gauges of the router, of the edges and of their requests.
 func (d *Describer) Register(reg prometheus.Registerer) error {
 	if err := reg.Register(gauges{d}); err != nil {
 		return err
 	}
-	return reg.Register(edgeGauges{d.cfg.LastSnapshot})
+	return errors.Join(reg.Register(edgeGauges{d.cfg.LastSnapshot}), reg.Register(requestGauges{d.cfg.LastSnapshot}))
 }
 
 // Status describes this router. It needs no other process.
@@ -70,6 +78,7 @@ func (d *Describer) Status() *routerv1.StatusResponse {
 		resp.Edges += r.GetApps()
 		r.Transit = d.cfg.Transit.Summary(fleet.Region(r.GetRegion()), time.Now())
 	}
+	resp.RequestCounts = requestcount.ProtoWithin(d.cfg.Requests(d.cfg.Directory.Names()), maxRequestBytes)
 	resp.Facts = d.cfg.Facts.Facts(d.cfg.Alarms())
 	resp.Facts.Warnings = d.cfg.Warnings().Proto()
 	resp.Facts.Callers = withoutRenewed(resp.Facts.Callers, resp.EdgeReports)

@@ -16,9 +16,10 @@ const maxKeptAlarms = 1000
 
 // file is the roster on disk. It has the alarms too, so that a restart ends none.
 type file struct {
-	Processes []keptProcess `json:"processes"`
-	Regions   []keptRegion  `json:"regions"`
-	Alarms    []alarm.Alarm `json:"troubles"`
+	Processes []keptProcess   `json:"processes"`
+	Regions   []keptRegion    `json:"regions"`
+	Alarms    []alarm.Alarm   `json:"troubles"`
+	Failures  []alarm.Failure `json:"failures,omitempty"`
 }
 
 type keptProcess struct {
@@ -92,6 +93,10 @@ func (c *Collector) Encode() (data []byte, changes string) {
 			f.Alarms, stable = append(f.Alarms, t), append(stable, t.ID+string(t.Cause))
 		}
 	}
+	f.Failures = c.warner.Failures()
+	for _, failure := range f.Failures {
+		stable = append(stable, fmt.Sprint(failure.Key, failure.Release))
+	}
 	slices.Sort(stable)
 	data, _ = json.Marshal(f) // cannot fail: it has only strings and numbers
 	return data, fmt.Sprint(stable)
@@ -124,6 +129,7 @@ func (c *Collector) Decode(data []byte) error {
 		p.Membership = kept.Membership
 	}
 	c.alarms = slices.DeleteFunc(f.Alarms, func(t alarm.Alarm) bool { return len(t.Where) == 0 })
+	c.warner.RestoreFailures(f.Failures, c.cfg.Now())
 	return nil
 }
 

@@ -30,6 +30,7 @@ type router struct {
 	name    string
 	now     time.Time
 	edges   []*routerv1.EdgeReport
+	counts  []*routerv1.RequestCount
 	regions map[string]func() *regionv1.StatusResponse // a result of nil means no answer
 	peer    *router
 	listed  []string                 // the directory's gateway addresses of each region
@@ -62,6 +63,7 @@ func (r *router) restart() {
 
 func (r *router) status() *routerv1.StatusResponse {
 	s := &routerv1.StatusResponse{Node: r.name, Ready: true, EdgeReports: r.edges, Facts: cmp.Or(r.facts, &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli()})}
+	s.RequestCounts = r.counts
 	for name := range r.regions {
 		part := coverage.Part{State: coverage.Pruned, AsOf: r.now}
 		if r.lapse > 0 {

@@ -247,7 +247,6 @@ func (c *Collector) hearEdge(router string, report *routerv1.EdgeReport) *Proces
 	p.Report.ClockAhead = time.Duration(report.GetClockAheadMs()) * time.Millisecond
 	p.Report.HomeFallback = report.GetHomeFallback()
 	p.Report.Spills = spillsOf(report)
-	p.Report.Requests = alarm.RequestsFromProto(report.GetRequests())
 	p.Check = alarm.Check{BrokenFor: time.Duration(report.GetCheckBrokenMs()) * time.Millisecond, Failure: report.GetCheckFailure()}
 	if place := report.GetPlace(); place != nil { // a router with many edges passes on some without it
 		p.Home = place.GetHome()

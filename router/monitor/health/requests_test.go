@@ -1,64 +1,74 @@
 package health_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
-func counting(name, home string, failed, sent uint32, app string) *routerv1.EdgeReport {
-	return &routerv1.EdgeReport{
-		Name: name, Place: &routerv1.Place{Home: home},
-		Requests: &routerv1.Requests{Sent: sent, Failed: failed, WindowMs: 5000, WorstApp: app},
+type counts = []*routerv1.RequestCount
+
+// counted returns steady traffic to a release in iad, given the counts of ten seconds.
+func counted(app, release string, errors, requests uint64) *routerv1.RequestCount {
+	return &routerv1.RequestCount{
+		App: app, Region: "iad", Release: release, Requests: 6 * requests, Errors: 6 * errors, RecentRequests: requests, RecentErrors: errors,
 	}
 }
 
-func TestAHomeWarnsOnlyIfManyOfItsRequestsFail(t *testing.T) {
-	type edges = []*routerv1.EdgeReport
+func foreign(c *routerv1.RequestCount) *routerv1.RequestCount {
+	c.Foreign = true
+	return c
+}
+
+func TestARegionsOwnEdgesJudgeItsApps(t *testing.T) {
+	const fails = "Requests fail: shop (release v2) in iad"
 	for name, c := range map[string]struct {
-		edges edges
-		want  string
+		counts counts
+		want   string
+		sent   uint64
 	}{
-		"a fifth":         {edges{counting("e1", "iad", 10, 50, "shop")}, "Requests fail: shop in iad"},
-		"a smaller share": {edges{counting("e1", "iad", 10, 51, "shop")}, ""},
-		"a quiet night":   {edges{counting("e1", "iad", 9, 9, "shop")}, ""},
-		"two edges":       {edges{counting("e1", "iad", 4, 4, "api"), counting("e2", "iad", 6, 6, "shop")}, "Requests fail: shop in iad"},
-		"no home":         {edges{counting("e1", "", 900, 900, "shop")}, ""},
-		"an unknown home": {edges{counting("e1", "mars", 900, 900, "shop")}, ""},
-		"an invalid name": {edges{counting("e1", "iad", 10, 10, "--all; x")}, "Requests fail: iad"},
-		"a huge count":    {edges{counting("e1", "iad", 10, 1<<32-1, "shop"), counting("e2", "iad", 1, 2, "shop")}, ""},
-		"no counts":       {edges{{Name: "e1", Place: &routerv1.Place{Home: "iad"}}}, ""},
+		"another edge hides nothing":  {counts{counted("shop", "v2", 10, 10), foreign(counted("shop", "v2", 0, 1e9))}, fails, 10},
+		"another edge raises nothing": {counts{counted("shop", "v2", 0, 10), foreign(counted("shop", "v2", 1e9, 1e9))}, "", 10},
+		"both are one warning":        {counts{counted("shop", "v2", 5, 5), foreign(counted("shop", "v2", 9, 9))}, fails, 5},
+		"a region without edges":      {counts{foreign(counted("shop", "v2", 9, 9))}, fails, 9},
+		"two apps":                    {counts{counted("shop", "v2", 9, 9), counted("pay", "", 9, 9)}, "Requests fail: pay in iad; " + fails, 18},
+		"the sum of further apps":     {counts{counted("", "", 9, 9)}, "", 9},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRouter(t, "r1")
 			r.inIAD(func(*regionv1.StatusResponse) {})
-			r.edges = c.edges
+			r.counts = c.counts
 			r.warns(0, c.want)
+			if got := overview.Summarize(r.round(), "").Regions[0].Requests; got.Sent != c.sent {
+				t.Errorf("iad has %+v, want %d requests", got, c.sent)
+			}
 		})
 	}
 }
 
-func TestFailedRequestsLeadTheWarningsAndEndWithTheirEdge(t *testing.T) {
+func TestFailedRequestsAtAnyRouterLeadTheWarningsAndOutlastARestart(t *testing.T) {
+	const both = "Requests fail: pay (release v2) in iad; Short of healthy machines: shop in iad"
 	r := newRouter(t, "r1")
+	r.peer = newRouter(t, "r2")
+	r.start(health.Target{Role: alarm.RoleRouter, Address: "r2:1"})
 	r.inIAD(shortOfShop)
-	requests := func() *overview.Requests { return overview.Summarize(r.round(), "").Regions[0].Requests }
-	if got := requests(); got != nil {
-		t.Errorf("nobody counts, but iad has %+v", got)
+	r.counts = counts{counted("pay", "v1", 0, 30)}
+	r.peer.counts = counts{counted("pay", "v2", 10, 10)}
+	r.warns(0, both)
+	const want = `In the last minute, 60 of 240 requests to app "pay" in iad failed. Release v2 failed 60 of 60, and the others 0 of 180.`
+	if got := r.round().Warnings[0].Text; got != want {
+		t.Errorf("the warning says %q", got)
 	}
-	r.edges = []*routerv1.EdgeReport{counting("e1", "iad", 30, 40, "pay"), counting("e2", "iad", 0, 60, "")}
-	r.warns(0, "Requests fail: pay in iad; Short of healthy machines: shop in iad")
-	if got, want := requests(), (overview.Requests{Sent: 100, Failed: 30, WindowMS: 5000}); got == nil || *got != want {
-		t.Errorf("iad has %+v, want %+v", got, want)
-	}
-	r.now = r.now.Add(3 * time.Second)
-	warning := r.round().Warnings[0]
-	if !strings.HasPrefix(warning.Text, "At the edges of iad, 30 of 100 requests failed in the last 5s.") || warning.AgeMS < 3000 {
-		t.Errorf("the warning is %+v", warning)
-	}
-	r.edges = r.edges[1:]
+
+	r.counts = nil
+	r.peer.counts = nil
+	r.restart()
+	r.warns(time.Second, both)
+	r.counts = counts{counted("pay", "v1", 0, 40)}
 	r.warns(time.Second, "Short of healthy machines: shop in iad")
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -17,6 +18,7 @@ type View struct {
 	Regions   []Region                 // by name
 	Troubles  []alarm.Alarm            // as alarm.Find returns them
 	Warnings  []alarm.Alarm            // as alarm.Warner finds them
+	Requests  []requestcount.App       // at the edges of all routers that answer
 	Joins     []Join                   // of the last day, the oldest first; empty if no global node answers
 
 	HasMembers bool // a global node has listed the issuer's members in this round
@@ -58,6 +60,8 @@ func (c *Collector) Judge(starved bool) *View {
 			f.Processes = append(f.Processes, p.Process)
 		}
 	}
+	v.Requests = requestsOf(v.Processes)
+	f.Requests = v.Requests
 	c.alarms = alarm.Find(f, c.alarms)
 	v.Troubles = c.alarms
 	v.Warnings = c.warner.Find(f)

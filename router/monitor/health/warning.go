@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -32,6 +33,17 @@ func (r *Region) noteApps() {
 		r.ShortApps = append(r.ShortApps, alarm.ShortApp{App: app.GetApp(), Healthy: app.GetHealthy(), All: app.GetAll(), Reason: shorten(app.GetCause()), Age: age})
 	}
 	r.MoreShortApps = max(0, int(s.GetShortAppCount())-len(named))
+}
+
+// requestsOf adds up the counts of the routers that answer.
+func requestsOf(processes []Process) []requestcount.App {
+	sums := requestcount.Table{}
+	for _, p := range processes {
+		if s, ok := p.Status.(*routerv1.StatusResponse); ok && p.Answers {
+			sums.AddProto(s.GetRequestCounts())
+		}
+	}
+	return sums.Apps()
 }
 
 // spillsOf returns the spills in an edge's report.

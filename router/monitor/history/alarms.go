@@ -19,7 +19,7 @@ const (
 	maxOpen   = 256 // alarms of one region; further ones are recorded when others have ended
 )
 
-// openAlarm is an alarm whose beginning was recorded, and whose end was not.
+// openAlarm is an alarm or a warning whose beginning was recorded, and whose end was not.
 type openAlarm struct {
 	Change             // the last one about it, without its text; Where has every place that it has had
 	Cause  alarm.Cause `json:"cause"`
@@ -28,7 +28,7 @@ type openAlarm struct {
 }
 
 // observeAlarms records the alarms that are over, and the roots that began, changed their
-// cause, or spread to another place.
+// cause, or spread to another place. It does the same for warnings.
 func (l *Log) observeAlarms(f *overview.Fleet, now time.Time) {
 	answers := map[string]bool{}
 	for _, r := range f.Regions {
@@ -39,13 +39,21 @@ func (l *Log) observeAlarms(f *overview.Fleet, now time.Time) {
 	if now.Sub(l.started) < beginAfter {
 		return
 	}
+	l.beginAlarms("alarm", f.Alarms, answers, now)
+	l.beginAlarms("warning", f.Warnings, answers, now)
+}
+
+// beginAlarms records what is new among the alarms, or among the warnings.
+func (l *Log) beginAlarms(what string, all []alarm.Alarm, answers map[string]bool, now time.Time) {
 	open := map[string]int{}
 	for _, t := range l.state.open {
-		open[t.Region]++
+		if t.What == what {
+			open[t.Region]++
+		}
 	}
 	done := map[string]bool{} // two alarms with one ID would replace each other in every round
-	for _, t := range f.Alarms {
-		c := alarmChange(t, answers, now)
+	for _, t := range all {
+		c := alarmChange(what, t, answers, now)
 		before := l.state.open[c.ID]
 		if done[c.ID] || before == nil && open[c.Region] >= maxOpen {
 			continue
@@ -91,7 +99,8 @@ func (l *Log) beginAlarm(c Change, cause alarm.Cause, before *openAlarm) {
 				places = append(places, p)
 			}
 		}
-		if cause == before.Cause && c.Severity == before.Severity && len(places) == len(before.Where) {
+		retitled := c.What == "warning" && c.Title != before.Title // it names other apps, or a release
+		if cause == before.Cause && c.Severity == before.Severity && len(places) == len(before.Where) && !retitled {
 			return
 		}
 		c.SinceMS = before.SinceMS
@@ -111,7 +120,7 @@ func (l *Log) endAlarms(f *overview.Fleet, answers map[string]bool, now time.Tim
 			present[idOf(effect)] = true
 		}
 	}
-	for _, t := range f.Troubles { // a line lists only some of its effects
+	for _, t := range slices.Concat(f.Troubles, f.Warnings) { // a line lists only some of its effects
 		present[idOf(t)] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(l.state.open)) {
@@ -144,11 +153,11 @@ func anySilent(f *overview.Fleet, places []string) bool {
 
 func idOf(t alarm.Alarm) string { return clean(t.ID, maxLine) }
 
-// alarmChange returns the change that says that an alarm began. The keys of regions are the
+// alarmChange returns the change that says that an alarm or a warning began. The keys of regions are the
 // fleet's regions.
-func alarmChange(t alarm.Alarm, regions map[string]bool, now time.Time) Change {
+func alarmChange(what string, t alarm.Alarm, regions map[string]bool, now time.Time) Change {
 	c := Change{
-		AtMS: now.UnixMilli(), SinceMS: now.UnixMilli(), What: "alarm", ID: idOf(t), Severity: t.Severity,
+		AtMS: now.UnixMilli(), SinceMS: now.UnixMilli(), What: what, ID: idOf(t), Severity: t.Severity,
 		Kind: alarm.Kind(clean(string(t.Kind), maxName)), Title: clean(t.Title, maxLine), Text: clean(t.Text, maxText),
 	}
 	if t.SinceMS > 0 {

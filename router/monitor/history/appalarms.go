@@ -15,9 +15,9 @@ func (c *Change) appKey() string {
 	return c.What + "\x00" + c.App + "\x00" + c.Region + "\x00" + c.Title
 }
 
-// observeAppAlarms records the alarms of each app. One alarm of the fleet may be about several apps,
+// observeAppAlarms records the alarms or the warnings of each app. One alarm of the fleet may be about several apps,
 // which join and leave it at different times, and it may be folded into another alarm.
-func (l *Log) observeAppAlarms(f *overview.Fleet, now time.Time) {
+func (l *Log) observeAppAlarms(what string, all []alarm.Alarm, f *overview.Fleet, now time.Time) {
 	if now.Sub(l.started) < beginAfter {
 		return
 	}
@@ -26,9 +26,9 @@ func (l *Log) observeAppAlarms(f *overview.Fleet, now time.Time) {
 		answers[r.Name] = r.Answers
 	}
 	var present []Change
-	for _, t := range f.Troubles {
+	for _, t := range all {
 		for _, app := range t.Apps() {
-			c := alarmChange(t, answers, now)
+			c := alarmChange(what, t, answers, now)
 			if _, ok := answers[t.Args["region"]]; ok {
 				c.Region = cmp.Or(c.Region, t.Args["region"])
 			}
@@ -40,7 +40,7 @@ func (l *Log) observeAppAlarms(f *overview.Fleet, now time.Time) {
 			present = append(present, c)
 		}
 	}
-	for _, c := range l.beginForApps("alarm", present, now) {
+	for _, c := range l.beginForApps(what, present, now) {
 		answering, listed := answers[c.Region]
 		inherited := c.SinceMS < l.started.UnixMilli()
 		if listed && !answering || inherited && now.Sub(l.started) < endAfter {

@@ -22,12 +22,16 @@ type AppHistory struct {
 	Complete bool              `json:"complete" doc:"every region answered; its history may still have gaps"`
 
 	RouterFromMS int64 `json:"router_from_unix_ms" doc:"alarms, spills and canary waits before this time may be missing"`
+
+	RequestStepMS int64 `json:"request_step_ms" doc:"the time span of one point in the 'requests' of a region"`
 }
 
 // AppRegion is the history of an app in one region.
 type AppRegion struct {
 	Region string `json:"region"`
 	apphistory.Course
+
+	Requests []RequestPoint `json:"requests,omitempty" doc:"oldest first; a time without requests has no point"`
 }
 
 // AppHistory adds the router's changes of an app to the records of each region's gateways. runs says
@@ -39,9 +43,11 @@ func (l *Log) AppHistory(app string, asked apphistory.Interval, records map[stri
 		out.RouterFromMS = max(out.RouterFromMS, own.Changes[0].AtMS)
 	}
 	out.Changes = append(own.Changes, l.openBefore(app, asked.FromMS)...)
+	curves, stepMS := l.requestCurves(app, asked.FromMS, asked.ToMS)
+	out.RequestStepMS = stepMS
 	listed := map[string]bool{}
 	for _, region := range slices.Sorted(maps.Keys(records)) {
-		r := AppRegion{region, apphistory.Combine(records[region], asked)}
+		r := AppRegion{region, apphistory.Combine(records[region], asked), curves[region]}
 		changes := slices.DeleteFunc(r.changes(app), func(c Change) bool { return c.AtMS < asked.FromMS })
 		r.Periods = slices.DeleteFunc(r.Periods, func(p apphistory.Period) bool { return p.ToMS <= asked.FromMS })
 		ran := slices.ContainsFunc(r.Periods, func(p apphistory.Period) bool { return p.State != apphistory.State{} })

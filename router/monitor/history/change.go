@@ -15,13 +15,13 @@ import (
 type Change struct {
 	Number uint64 `json:"number" doc:"rises with each change, also across restarts of the router, and may skip; each router has its own numbers; 0 for health and deploy"`
 	AtMS   int64  `json:"at_unix_ms" doc:"when it happened; for an action, by the clock of the process that carried it out"`
-	What   string `json:"what" doc:"alarm: an alarm began, changed, spread or cleared; action: an operator did something; router: the router started, or could not read its history; region: a region's data became unavailable or outdated, or is current again; node: a node's state changed, or a host joined, left or expired; app: an app appeared in a region or left it; apps: ten or more apps appeared or left within a second; spill: the edges of a region began or ceased to send an app's traffic to other regions; canary: an app's changes began or ceased to wait for a canary; health and deploy, only in an app's history: its healthy machines in a region changed, or it got a new image there"`
+	What   string `json:"what" doc:"alarm: an alarm began, changed, spread or cleared; warning: the same for a warning; action: an operator did something; router: the router started, or could not read its history; region: a region's data became unavailable or outdated, or is current again; node: a node's state changed, or a host joined, left or expired; app: an app appeared in a region or left it; apps: ten or more apps appeared or left within a second; spill: the edges of a region began or ceased to send an app's traffic to other regions; canary: an app's changes began or ceased to wait for a canary; health and deploy, only in an app's history: its healthy machines in a region changed, or it got a new image there"`
 	Region string `json:"region" doc:"empty if the change concerns no region, or several"`
 	Name   string `json:"name" doc:"the app, node or router; if 'what' is alarm or apps, the first place affected; for an action, the process that carried it out"`
 	Text   string `json:"text" doc:"what happened, in words; if 'what' is app or spill, the name of the region completes the sentence"`
-	Good   bool   `json:"good" doc:"false if the change is a problem; for an alarm, true means that it cleared"`
+	Good   bool   `json:"good" doc:"false if the change is a problem; for an alarm or a warning, true means that it cleared"`
 
-	SinceMS int64 `json:"since_unix_ms,omitempty" doc:"for an alarm or a canary wait, when it began; for a router, its last sign of life before this start (absent on the first start)"`
+	SinceMS int64 `json:"since_unix_ms,omitempty" doc:"for an alarm, a warning or a canary wait, when it began; for a router, its last sign of life before this start (absent on the first start)"`
 
 	Apps []string `json:"apps,omitempty" doc:"if 'what' is apps: the names of the apps, up to 1 MiB"`
 
@@ -29,11 +29,11 @@ type Change struct {
 	Health *apphistory.State `json:"health,omitempty" doc:"if 'what' is health: the new state"`
 	Image  string            `json:"image,omitempty" doc:"if 'what' is deploy: the new image"`
 
-	ID       string         `json:"id,omitempty" doc:"for an alarm: its ID, which stays the same while it lasts"`
-	Kind     alarm.Kind     `json:"kind,omitempty" doc:"for an alarm: its kind, as in docs/reference/alarms.md"`
-	Severity alarm.Severity `json:"severity,omitempty" doc:"for an alarm: critical, warning or notice"`
-	Title    string         `json:"title,omitempty" doc:"for an alarm: its title"`
-	Where    []string       `json:"where,omitempty" doc:"for an alarm: the first 64 regions or processes that it affects"`
+	ID       string         `json:"id,omitempty" doc:"for an alarm or a warning: its ID, which stays the same while it lasts"`
+	Kind     alarm.Kind     `json:"kind,omitempty" doc:"for an alarm or a warning: its kind, as in docs/reference/alarms.md"`
+	Severity alarm.Severity `json:"severity,omitempty" doc:"for an alarm or a warning: critical, warning or notice"`
+	Title    string         `json:"title,omitempty" doc:"for an alarm or a warning: its title"`
+	Where    []string       `json:"where,omitempty" doc:"for an alarm or a warning: the first 64 regions or processes that it affects"`
 
 	Who  string `json:"who,omitempty" doc:"for an action: the name in the caller's certificate; local on a node's unix socket, and http on its JSON API"`
 	Verb string `json:"verb,omitempty" doc:"for an action: evict, drain, undrain, add, remove, set, route, release, deny, discard, reseed, schema, destroy, forget, token, revoke or authority"`
@@ -41,8 +41,11 @@ type Change struct {
 
 // Whats returns the values of Change.What that a router records.
 func Whats() []string {
-	return []string{"app", "apps", "region", "node", "alarm", "action", "router", "spill", "canary"}
+	return []string{"app", "apps", "region", "node", "alarm", "warning", "action", "router", "spill", "canary"}
 }
+
+// IsProblem reports whether the change is about an alarm or a warning.
+func (c Change) IsProblem() bool { return c.What == "alarm" || c.What == "warning" }
 
 // String returns the change as a sentence.
 func (c Change) String() string {

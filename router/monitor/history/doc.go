@@ -1,4 +1,4 @@
-// Package history records what happened in a fleet, as one router saw it: alarms, operator
+// Package history records what happened in a fleet, as one router saw it: alarms, warnings, operator
 // actions, changes of regions, nodes and apps, and the fleet's statistics. It keeps them for a
 // week, in memory and in one file. Each router has its own history, with its own change numbers.
 //
@@ -16,6 +16,7 @@
 // The values of [Change.What] are:
 //
 //	alarm      an alarm begins, changes its cause or severity, spreads to another place, or clears
+//	warning    the same for a warning, and also if its title changes
 //	action     an operator's command succeeded
 //	router     the router starts, or could not read its file
 //	region     a region stops being covered, or is covered again
@@ -29,11 +30,11 @@
 // and for the first minute after a restart. A router records no new alarm in its first five seconds.
 // It checks the fleet every 15 s, or more often while a client is watching, and can miss a shorter alarm.
 //
-// The router also records a [Point] and a sign of life every 30 s.
+// The router also records a [Point] and a sign of life every 30 s, and the requests of apps once a minute.
 //
 // # The history of an app
 //
-// An alarm that names apps is recorded once more for each of them, also if it follows from another
+// An alarm or a warning that names apps is recorded once more for each of them, also if it follows from another
 // alarm. These changes and the canary waits have [Change.App], and only a query for an app returns them.
 // They have a budget of 2 MiB, in which each app pays for its own. The changes "health" and "deploy"
 // are not recorded here: [Log.AppHistory] derives them from the answers of gateways.
@@ -68,13 +69,14 @@
 //
 // # Size
 //
-// The budgets are 4 MiB for alarm and region, 2 MiB for action, 4 MiB for app, apps and spill, 1 MiB for node,
-// and 256 KiB for router. A region has at most 256 open alarms in the history.
+// The budgets are 4 MiB for alarm and region, 2 MiB for action, 4 MiB for app, apps and spill, 1 MiB each for
+// node and warning, and 256 KiB for router. A region has at most 256 open alarms in the history, and as many
+// warnings. The requests have room for 30,000 counts, each of one app, region and minute.
 //
 // # The file
 //
 // Every update is a record. The state in memory is the result of applying all records in order, and
-// [File] has one record a line, so a restart only replays the file. The file stays below 24 MiB, plus
+// [File] has one record a line, so a restart only replays the file. The file stays below 32 MiB, plus
 // one line for each open alarm and for each process that carried out an action that week. The router
 // rewrites it at startup, once a day, and after 8 MiB of new lines, which briefly needs space for a
 // second file.

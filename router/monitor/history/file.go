@@ -71,7 +71,7 @@ func (r record) follows(s *state) bool {
 	if c := r.Change; c != nil && (c.class() == "" || c.Number <= s.Number || c.Number > maxNumber) {
 		return false
 	}
-	return r.Number <= maxNumber && (r.Opened == nil || r.Opened.ID != "" && r.Opened.What == "alarm")
+	return r.Number <= maxNumber && (r.Opened == nil || r.Opened.ID != "" && r.Opened.IsProblem())
 }
 
 // putAside keeps an unreadable file for a person to look at, and records that.

@@ -84,18 +84,20 @@ func (l *Log) Add(c Change) {
 	l.commit(record{Change: &c})
 }
 
-// Observe records what is new in a summary of the fleet: actions, alarms, states of nodes,
-// and figures.
+// Observe records what is new in a summary of the fleet: actions, alarms, warnings, states of nodes,
+// figures and requests.
 func (l *Log) Observe(f *overview.Fleet) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
 	l.observeActions(f, now.UnixMilli())
 	l.observeAlarms(f, now)
-	l.observeAppAlarms(f, now)
+	l.observeAppAlarms("alarm", f.Troubles, f, now)
+	l.observeAppAlarms("warning", f.Warnings, f, now)
 	l.observeJoins(f, now.UnixMilli())
 	l.observeNodes(f, now.UnixMilli())
 	l.observeFigures(f, now.UnixMilli())
+	l.observeRequests(f, now.UnixMilli())
 }
 
 // commit numbers the change of a record, applies the record, and queues it for the file. The

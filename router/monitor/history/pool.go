@@ -9,6 +9,7 @@ type class string
 // classes has the class of each value of Change.What. It is constant.
 var classes = map[string]class{
 	"alarm": "troubles", "region": "troubles", "action": "actions", "router": "starts", "node": "nodes", "app": "apps", "apps": "apps", "spill": "apps",
+	"warning": "warnings",
 }
 
 // perApp is the class of the changes that have Change.App.
@@ -23,7 +24,7 @@ func (c *Change) class() class {
 }
 
 // budgets has the bytes that the lines of each class may take. It is constant.
-var budgets = map[class]int{"troubles": 4 << 20, "actions": 2 << 20, "starts": 256 << 10, "nodes": 1 << 20, "apps": 4 << 20, perApp: 2 << 20}
+var budgets = map[class]int{"troubles": 4 << 20, "actions": 2 << 20, "starts": 256 << 10, "nodes": 1 << 20, "apps": 4 << 20, "warnings": 1 << 20, perApp: 2 << 20}
 
 // pool keeps the changes of one class within a budget. An owner loses changes only while no
 // other owner uses more, so a noisy one pushes out only its own.

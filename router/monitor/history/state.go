@@ -15,16 +15,17 @@ const Retention = 7 * 24 * time.Hour
 // record is one update of the state, and one line of the file. Its parts apply together or not
 // at all. Nothing modifies a record after it was applied.
 type record struct {
-	Header  *header    `json:"header,omitempty"`
-	Change  *Change    `json:"change,omitempty"`
-	Spill   *Change    `json:"spill,omitempty"`   // never written; a stored line may have its Change under this key
-	PerApp  *Change    `json:"per_app,omitempty"` // likewise
-	Point   *Point     `json:"point,omitempty"`
-	Opened  *openAlarm `json:"opened,omitempty"`
-	Closed  string     `json:"closed,omitempty"` // ID of an alarm
-	Cursor  *cursor    `json:"cursor,omitempty"`
-	AliveMS int64      `json:"alive_unix_ms,omitempty"` // the router ran at this time
-	Number  uint64     `json:"number,omitempty"`        // of the last change, which may have expired
+	Header   *header        `json:"header,omitempty"`
+	Change   *Change        `json:"change,omitempty"`
+	Spill    *Change        `json:"spill,omitempty"`   // never written; a stored line may have its Change under this key
+	PerApp   *Change        `json:"per_app,omitempty"` // likewise
+	Point    *Point         `json:"point,omitempty"`
+	Requests *requestSample `json:"requests,omitempty"`
+	Opened   *openAlarm     `json:"opened,omitempty"`
+	Closed   string         `json:"closed,omitempty"` // ID of an alarm
+	Cursor   *cursor        `json:"cursor,omitempty"`
+	AliveMS  int64          `json:"alive_unix_ms,omitempty"` // the router ran at this time
+	Number   uint64         `json:"number,omitempty"`        // of the last change, which may have expired
 }
 
 // header is the part of the state that does not follow from the records that are kept.
@@ -41,6 +42,8 @@ type state struct {
 
 	pools   map[class]*pool
 	points  []Point               // the oldest first
+	samples []requestSample       // the oldest first
+	sampled int                   // counts in all samples
 	open    map[string]*openAlarm // by ID
 	cursors cursors
 	actions []*Change // the last maxRecentActions actions, the oldest first
@@ -68,6 +71,9 @@ func (s *state) apply(r record, size int) {
 	}
 	if r.Point != nil {
 		s.addPoint(*r.Point)
+	}
+	if r.Requests != nil {
+		s.addSample(*r.Requests)
 	}
 	if r.Opened != nil {
 		s.open[r.Opened.ID] = r.Opened
@@ -109,6 +115,9 @@ func (s *state) expire(nowMS int64) {
 	for len(s.points) > 0 && s.points[0].AtMS < limit {
 		s.points = s.points[1:]
 	}
+	for len(s.samples) > 0 && s.samples[0].AtMS < limit {
+		s.dropOldestSample()
+	}
 	s.cursors.expire(limit)
 }
 
@@ -129,6 +138,9 @@ func (s *state) records() []record {
 	out := append([]record{{Header: &header{s.BeganMS, maps.Clone(s.DroppedMS)}}}, changes...)
 	for _, p := range s.points {
 		out = append(out, record{Point: &p})
+	}
+	for _, sample := range s.samples {
+		out = append(out, record{Requests: &sample})
 	}
 	for _, t := range s.open {
 		out = append(out, record{Opened: t})

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -19,19 +20,20 @@ import (
 
 // Fleet is the summary of a fleet.
 type Fleet struct {
-	Name     string            `json:"fleet"`
-	AtMS     int64             `json:"at_unix_ms"`
-	Headline string            `json:"headline" doc:"one sentence that names the most urgent alarms and warnings; the first line of firebreak status"`
-	Router   Router            `json:"router"`
-	Complete bool              `json:"complete"` // every region is covered, and the list of regions is current
-	Coverage coverage.ByRegion `json:"coverage"`
-	Regions  []Region          `json:"regions"`
-	Nodes    []Node            `json:"nodes"`
-	Edges    []Edge            `json:"edges"`
-	Runway   *Runway           `json:"runway,omitempty"` // nil if no process renews its certificate
-	Alarms   []alarm.Alarm     `json:"alarms"`           // as alarm.Lines arranges them
-	Warnings []alarm.Alarm     `json:"warnings,omitempty" doc:"spills, apps that are short of healthy machines, and other findings that are no alarms"`
-	Picture  *Picture          `json:"picture,omitempty" doc:"what the page draws"` // set by NewSnapshot
+	Name     string             `json:"fleet"`
+	AtMS     int64              `json:"at_unix_ms"`
+	Headline string             `json:"headline" doc:"one sentence that names the most urgent alarms and warnings; the first line of firebreak status"`
+	Router   Router             `json:"router"`
+	Complete bool               `json:"complete"` // every region is covered, and the list of regions is current
+	Coverage coverage.ByRegion  `json:"coverage"`
+	Regions  []Region           `json:"regions"`
+	Nodes    []Node             `json:"nodes"`
+	Edges    []Edge             `json:"edges"`
+	Runway   *Runway            `json:"runway,omitempty"` // nil if no process renews its certificate
+	Alarms   []alarm.Alarm      `json:"alarms"`           // as alarm.Lines arranges them
+	Warnings []alarm.Alarm      `json:"warnings,omitempty" doc:"spills, apps that are short of healthy machines, and other findings that are no alarms"`
+	Requests []requestcount.App `json:"requests,omitempty" doc:"the requests and errors of the last minute, by app and region; those with the most errors first"`
+	Picture  *Picture           `json:"picture,omitempty" doc:"what the page draws"` // set by NewSnapshot
 
 	Troubles   []alarm.Alarm `json:"-"` // the same, one for each place
 	Expired    []Node        `json:"-"` // short-lived region nodes that have expired; they are not in Nodes
@@ -72,16 +74,16 @@ type Region struct {
 
 	Transit []Transit `json:"transit"` // empty if no change was timed in the last 30 minutes
 
-	Requests *Requests `json:"requests,omitempty" doc:"recent requests at the edges whose home is this region; absent if none of them counts requests"`
+	Requests *Requests `json:"requests,omitempty" doc:"recent tries at this region's machines, as its own edges count them, or else as other edges do; absent if the last minute had none"`
 
 	MembersComplete bool `json:"-"` // Fleet.Nodes has all its nodes
 }
 
-// Requests counts the requests that the edges of one home have answered in the last few seconds.
+// Requests counts the tries at a region's machines in the last few seconds.
 type Requests struct {
 	Sent     uint64 `json:"sent"`
 	Failed   uint64 `json:"failed"`
-	WindowMS int64  `json:"window_ms"` // the longest time that the counts of an edge cover
+	WindowMS int64  `json:"window_ms"` // the time that the counts cover
 }
 
 // Transit is how long changes of a region's machines took in one tier, from the worker's commit to

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -19,6 +20,7 @@ const (
 	maxStatusBytes  = 2 << 20
 	maxAlarmBytes   = 1 << 20
 	maxWarningBytes = 256 << 10
+	maxRequestBytes = 256 << 10
 )
 
 // maxExposing limits the edges whose apps without a route are listed.
@@ -34,6 +36,7 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 	out := &routerv1.FleetResponse{Complete: f.Complete, Runway: f.Runway.proto()}
 	out.Troubles = withinShares(alarmsToProto(f.Alarms), maxAlarmBytes/(len(f.Regions)+1))
 	out.Warnings = withinShares(alarmsToProto(f.Warnings), maxWarningBytes/(len(f.Regions)+1))
+	out.RequestCounts = requestcount.ProtoWithin(f.Requests, maxRequestBytes)
 	used := map[string]int{} // by region
 	for _, n := range f.Nodes {
 		p := n.proto()
@@ -51,6 +54,7 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 			p.GlobalStatus, s.Facts = s, nil
 		case *routerv1.StatusResponse:
 			p.RouterStatus, s.Facts, s.Roster = s, nil, nil
+			s.RequestCounts = nil
 			for _, report := range s.GetEdgeReports() {
 				report.Facts = nil
 				report.ProbeFindings = nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -53,23 +54,23 @@ func Summarize(v *health.View, address string) *Fleet {
 	f.addClosedPaths()
 	f.Warnings = alarm.MergeWarnings(f.pathWarnings(), v.Warnings)
 	f.Headline = alarm.Headline(f.Alarms, f.Warnings)
-	f.addRequests(v.Processes)
+	f.addRequests(v.Requests)
 	f.Complete = router != nil && health.IsCurrent(router) && !slices.ContainsFunc(f.Coverage, func(p coverage.Part) bool { return !p.State.Covered() })
 	return f
 }
 
-// addRequests sets the requests of each region whose edges count them.
-func (f *Fleet) addRequests(processes []health.Process) {
-	var edges []alarm.Process
-	for _, p := range processes {
-		if p.Role == alarm.RoleEdge {
-			edges = append(edges, p.Process)
-		}
+// addRequests sets the requests of the apps and of the regions. The figure of a region whose own edges count
+// is theirs alone, so that no other edge can change it.
+func (f *Fleet) addRequests(apps []requestcount.App) {
+	f.Requests = apps
+	sums := map[requestcount.Origin]requestcount.Windows{}
+	for _, a := range apps {
+		sums[a.Origin] = sums[a.Origin].Plus(a.Windows)
 	}
-	byHome := alarm.RequestsByHome(edges)
 	for i, r := range f.Regions {
-		if sum, ok := byHome[r.Name]; ok {
-			f.Regions[i].Requests = &Requests{Sent: sum.Sent, Failed: sum.Failed, WindowMS: sum.Window.Milliseconds()}
+		sum := cmp.Or(sums[requestcount.Origin{Region: r.Name}], sums[requestcount.Origin{Region: r.Name, Foreign: true}])
+		if sum.Requests > 0 {
+			f.Regions[i].Requests = &Requests{Sent: sum.Recent.Requests, Failed: sum.Recent.Errors, WindowMS: requestcount.RecentWindow.Milliseconds()}
 		}
 	}
 }

@@ -70,6 +70,7 @@ at_unix_ms, region, name, text |
 good | false for a problem
 what | the type of event:
  | alarm: an alarm is raised, changes its cause or severity, or spreads to another place; if 'good' is true, it has cleared
+ | warning: a warning begins or changes its title; if 'good' is true, it has cleared
  | action: an operator has done something; 'name' is the process that carried it out
  | router: the router has started; if 'good' is false, it could not read its history file
  | region: a region's data has dropped out of the router's answers, or is included again
@@ -80,16 +81,16 @@ what | the type of event:
  | canary (with --app): the app's changes wait for a canary that does not answer; if 'good' is true, that has ended
  | health (with --app): the app's healthy machines in a region have changed
  | deploy (with --app): the app has a new image in a region
-app | with --app, for the types "alarm", "canary", "health" and "deploy": the app
+app | with --app, for the types "alarm", "warning", "canary", "health" and "deploy": the app
 image | for a deploy: the new image
 health | for the type "health": an object with the next four keys
 healthy, all | the healthy machines, and those that should be; stopping and drained ones do not count
 failed | the machines whose checks fail, or whose host is down
 cause | why machines are not healthy
 apps | for the types "app" and "apps": the names of the apps, up to 1 MiB
-since_unix_ms | for an alarm or a canary wait: when it began. For a router: when it was last known to run, which it records every 30 s
+since_unix_ms | for an alarm, a warning or a canary wait: when it began. For a router: when it was last known to run, which it records every 30 s
 
-An alarm adds:
+An alarm or a warning adds:
 id, kind, severity, title | as in 'firebreak status'
 where | the regions or processes that have the alarm, at most 64
 

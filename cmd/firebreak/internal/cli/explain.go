@@ -22,11 +22,12 @@ func explainCommand(e *env) *cobra.Command {
 		Use:   "explain APP|URL",
 		Short: "Explain which machines get the traffic of an app or URL, and why",
 		Long: `Explain which machines of an app get traffic, and why. The first line is the
-answer. A table then says whether each machine is routable, or why not. Last
-come the caveats that apply, with the next command for each: regions that did
-not answer, changes that have not passed a canary, proxies whose check hangs or
-keeps failing, and warnings about the app. -v adds every region's answer and its
-age, and the results of checks that pass.
+answer. A table then says whether each machine is routable, or why not, and
+another has the requests and errors of each release. Last come the caveats that
+apply, with the next command for each: regions that did not answer, changes that
+have not passed a canary, proxies whose check hangs or keeps failing, and
+warnings about the app. -v adds every region's answer and its age, and the
+results of checks that pass.
 
 --edge shows the pool of one edge: the share of each region and machine, and the
 reasons. Without it, machines are listed in the order in which an edge without a
@@ -45,7 +46,7 @@ the alarms of those edges and about labels. It does not check certificates.
 For APP.firebreak.internal, it explains the app.
 
 The exit codes are the same as for 'firebreak where'.`,
-		Annotations: jsonhelp.Section(explainJSON, coverageJSON, explainURLJSON, routeJSON, machineJSON, alarmJSON),
+		Annotations: jsonhelp.Section(explainJSON, coverageJSON, explainURLJSON, routeJSON, machineJSON, alarmJSON, requestsJSON),
 		Example: `  firebreak explain web
   firebreak explain web --edge edge-iad-1
   firebreak explain https://shop.example.com/api`,
@@ -109,6 +110,7 @@ pool | with --edge:
 warnings | closed paths to the app's regions, and edges whose findings are cut off; absent if there are none
 attention | alarms, as described below
 app_warnings | the warnings of 'firebreak status' that name the app, in the form of alarms; absent if there are none
+requests | request counts of the whole app at all edges, as described below; absent if the last minute had no request
 changes | for an app without machines: its recent events, as in 'firebreak events'
 near | for an app without machines: apps with similar names
 why_empty | for an app without machines: what its sources say, such as that its Service has no pods

@@ -35,7 +35,7 @@ func (x explainer) printSummary(a explain.Answer) {
 
 // printDetails prints all that follows the summary.
 func (x explainer) printDetails(a explain.Answer) error {
-	if err := cmp.Or(printPool(x.printer, a.Pool), x.printMachines(a), x.printRegions(a)); err != nil {
+	if err := cmp.Or(printPool(x.printer, a.Pool), x.printMachines(a), printReleaseRequests(x.printer, a.Requests), x.printRegions(a)); err != nil {
 		return err
 	}
 	x.printMachineCaveats(a)

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/risk"
@@ -26,7 +27,8 @@ func statusCommand(e *env) *cobra.Command {
 		Use:   "status",
 		Short: "Say what needs attention, and how to fix it",
 		Long: `Say in one sentence what needs attention. Then list each alarm and warning with
-its fix, and the processes. -v adds addresses, counters, hashes and checkpoints.
+its fix, the processes, and the apps with the most errors or requests. -v adds
+the other apps, and addresses, counters, hashes and checkpoints.
 
 An alarm needs a person: it is critical, major or minor. A warning is a
 problem that should stop no script, such as an app with few healthy machines. A
@@ -46,7 +48,7 @@ global node, and each remedy. Risks do not change the exit code.
 
 Exits with 0 if there is no alarm, with 4 if there is one, and with 5 if no
 process answered. With --strict, a warning also exits with 4.`,
-		Annotations: jsonhelp.Section(statusJSON, processJSON, alarmJSON, risksJSON),
+		Annotations: jsonhelp.Section(statusJSON, processJSON, alarmJSON, requestsJSON, risksJSON),
 		Example:     "  firebreak status\n  firebreak status -v\n  firebreak status --strict\n  firebreak status --risks",
 		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -93,9 +95,11 @@ func printStatus(p *printer, s statussurvey.Survey, verbose bool) error {
 		Runway    *overview.Runway       `json:"runway,omitempty"`
 		Warnings  []statussurvey.Warning `json:"warnings"`
 		Notices   []statussurvey.Notice  `json:"notices"`
-	}{s.Headline(), asked, append([]alarm.Alarm{}, s.Alarms...), versions, s.Runway, s.WarningsAndAdvice(), s.Notices()}
+		Requests  []requestcount.App     `json:"requests,omitempty"`
+	}{s.Headline(), asked, append([]alarm.Alarm{}, s.Alarms...), versions, s.Runway, s.WarningsAndAdvice(), s.Notices(), s.Requests}
 	return p.printList(document, linesOf(asked), func() error {
 		err := errors.Join(printAnswer(p, s, verbose), printFleet(p, s.Processes, verbose), printVersions(p, versions))
+		err = errors.Join(err, printAppRequests(p, s.Requests, verbose))
 		printNotices(p, s)
 		return err
 	})

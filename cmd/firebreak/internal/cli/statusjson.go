@@ -7,10 +7,11 @@ attention | alarms, as described below
 warnings | the warnings, and then advice on the settings of edges or region nodes, which is printed as notices:
   edges, nodes, text |
   kind, cause | see docs/reference/alarms.md; absent for advice
-  region, apps, since_unix_ms | of a spill or a shortage; at most 50 apps
+  region, apps, since_unix_ms | of a spill, a shortage or failed requests; at most 50 apps
 notices | apps that edges expose without a route:
   edges, text |
   apps, count | the first 20 by name, and the number of all
+requests | request counts, as described below; absent if the last minute had no request
 versions | one object for each version that runs:
   version, processes |
 runway | the first certificate expiry among the processes that answer and renew automatically; absent if there are none:

@@ -107,6 +107,7 @@ func (d *Daemon) run(m *machineCopy) (out worker.Machine) {
 		}
 		if m.write.Machine.App == fault.DeployApp {
 			out.Routes = []string{fault.DeployRoute}
+			out.Image = fault.DeployImage(m.write.Machine)
 		}
 	}
 	if m.stopping {

@@ -4,18 +4,18 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 // ProgramConfig of a Program.
 type ProgramConfig struct {
-	Proxy   Config                // without Catalog and Routes
+	Proxy   Config                // without Catalog, Routes and Count
 	Catalog catalog.Config        // without Alive and OnHang; Client is the name in its certificate
 	Sees    func(Catalog) Catalog // changes what the proxy sees of its catalog, for tests; nil for no change
 }
@@ -46,6 +46,7 @@ func OpenProgram(ctx context.Context, cfg ProgramConfig) (*Program, error) {
 	cfg.Proxy.Catalog, cfg.Catalog.Alive = p, p.alive
 	cfg.Catalog.OnHang = func() {} // it shares its process, and hangs until Restart
 	cfg.Proxy.Routes = p.Routes
+	cfg.Proxy.Count = p.count
 	p.cfg = cfg
 	l, err := newLife(ctx, cfg)
 	if err != nil {
@@ -71,6 +72,10 @@ func (p *Program) Lookup(app string) (catalog.View, bool) { return p.life.Load()
 // Routes returns the catalog's routes. It has none without catalog.Config.Routes.
 func (p *Program) Routes() *catalog.Routes { return p.life.Load().client.Routes() }
 
+func (p *Program) count(app string, at netip.AddrPort, requests, errors uint64) {
+	p.life.Load().client.Count(app, at, requests, errors)
+}
+
 // HasAllRoutes reports whether every region has sent its routes, or has had the time to.
 func (p *Program) HasAllRoutes() bool {
 	client := p.life.Load().client
@@ -95,7 +100,6 @@ func (p *Program) Run(ctx context.Context) error {
 	defer p.self.CloseIdleConnections()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.serve(ctx, http.HandlerFunc(p.handle)) })
-	g.Go(func() error { return p.reportRequests(ctx) })
 	g.Go(func() error {
 		for l := p.life.Load(); ; {
 			if err := l.run(ctx); err != nil {
@@ -109,14 +113,6 @@ func (p *Program) Run(ctx context.Context) error {
 		}
 	})
 	return g.Wait()
-}
-
-// reportRequests tells the router how many of the recent requests have failed, until ctx ends.
-func (p *Program) reportRequests(ctx context.Context) error {
-	for backoff.Wait(ctx, reportEvery) == nil {
-		p.life.Load().client.SetReport(catalog.Report{Requests: p.recent.advance()})
-	}
-	return nil
 }
 
 // Restart kills the program and starts it with an empty catalog, as a supervisor does. It returns

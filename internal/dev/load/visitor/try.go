@@ -33,11 +33,21 @@ func (e *Edge) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := e.send(req, app)
-	hasEnded := errors.Is(err, errNoMachine) && !needsRoute(req) // as a job does, while a request is on its way
-	if req.Context().Err() == nil && !hasEnded {                 // a client that hangs up proves nothing
-		e.recent.add(app, err != nil || resp.StatusCode >= http.StatusInternalServerError)
+	if errors.Is(err, errNoMachine) && needsRoute(req) { // a job has no route, and may end while a request is on its way
+		e.count(app, netip.AddrPort{}, true)
 	}
 	return resp, err
+}
+
+// count tells the catalog of one try.
+func (e *Edge) count(app string, at netip.AddrPort, failed bool) {
+	switch {
+	case e.cfg.Count == nil:
+	case failed:
+		e.cfg.Count(app, at, 1, 1)
+	default:
+		e.cfg.Count(app, at, 1, 0)
+	}
 }
 
 func hostOf(req *http.Request) string { return (&url.URL{Host: req.Host}).Hostname() }
@@ -72,10 +82,14 @@ func (e *Edge) send(req *http.Request, app string) (resp *http.Response, err err
 		if i > 0 {
 			e.cfg.Tally.Add(Counts{Retries: 1}, "", fleet.Region(ep.Region))
 		}
-		if resp, err = e.try(req, ep); err == nil {
+		resp, err = e.try(req, ep)
+		at, _ := target(ep)
+		if err == nil {
+			e.count(app, at, resp.StatusCode >= http.StatusInternalServerError)
 			return resp, nil
 		}
-		if !errors.Is(err, errStopped) {
+		if !errors.Is(err, errStopped) { // a simulated machine stops without draining, which is no fault of its release
+			e.count(app, at, true)
 			silent++
 			elsewhereFirst(ep, endpoints[i+1:])
 		}
@@ -146,27 +160,27 @@ func simulated(all []catalog.Endpoint) (out []catalog.Endpoint) {
 }
 
 // target returns where an endpoint answers.
-func target(ep catalog.Endpoint) (string, bool) {
+func target(ep catalog.Endpoint) (netip.AddrPort, bool) {
 	if len(ep.Addresses) == 0 {
-		return "", false
+		return netip.AddrPort{}, false
 	}
 	addr, err := netip.ParseAddr(ep.Addresses[0])
 	if err != nil || !fakeworker.Net.Contains(addr) {
-		return "", false
+		return netip.AddrPort{}, false
 	}
 	for _, s := range ep.Services {
 		if s.Name == httpPort && s.Port > 0 && s.Port <= 65535 {
-			return netip.AddrPortFrom(addr, uint16(s.Port)).String(), true
+			return netip.AddrPortFrom(addr, uint16(s.Port)), true
 		}
 	}
-	return "", false
+	return netip.AddrPort{}, false
 }
 
 // try asks one machine.
 func (e *Edge) try(req *http.Request, ep catalog.Endpoint) (*http.Response, error) {
 	addr, _ := target(ep)
 	out := req.Clone(req.Context())
-	out.URL.Scheme, out.URL.Host = "http", addr
+	out.URL.Scheme, out.URL.Host = "http", addr.String()
 	out.Header.Set(judge.AppHeader, ep.App)
 	chosen := time.Now()
 	resp, err := e.transport.RoundTrip(out)

@@ -17,6 +17,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -41,6 +42,9 @@ type Config struct {
 	Seed    uint64 // of its choices
 
 	Routes func() *catalog.Routes // returns those of Catalog; nil for none
+
+	// Count is catalog.Client.Count; nil counts nothing.
+	Count func(app string, at netip.AddrPort, requests, errors uint64)
 }
 
 // Edge is one proxy. Safe for concurrent use.
@@ -50,8 +54,6 @@ type Edge struct {
 	listener  net.Listener
 	proxy     *httputil.ReverseProxy
 	transport *http.Transport
-
-	recent recentRequests
 
 	mu  sync.Mutex
 	rnd *rand.Rand

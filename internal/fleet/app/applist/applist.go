@@ -18,6 +18,7 @@ type Status string
 const (
 	Down         Status = "down"
 	Unreachable  Status = "unreachable"
+	RequestsFail Status = "requests_fail"
 	Short        Status = "short"
 	Degraded     Status = "degraded"
 	Unknown      Status = "unknown"
@@ -28,13 +29,13 @@ const (
 
 // Statuses returns all statuses, the worst first.
 func Statuses() []Status {
-	return []Status{Down, Unreachable, Short, Degraded, Unknown, Starting, Healthy, OutOfService}
+	return []Status{Down, Unreachable, RequestsFail, Short, Degraded, Unknown, Starting, Healthy, OutOfService}
 }
 
 // App is one app of the list.
 type App struct {
 	Name    string          `json:"app"`
-	Status  Status          `json:"status" doc:"the first that applies of: down (no machine is healthy), unreachable (none of its regions answers), short (fewer than half are healthy in a region), degraded (a machine fails or has lost its host), unknown (a region was not counted), starting, healthy, out_of_service"`
+	Status  Status          `json:"status" doc:"the first that applies of: down (no machine is healthy), unreachable (none of its regions answers), requests_fail (its errors have risen sharply in a region), short (fewer than half are healthy in a region), degraded (a machine fails or has lost its host), unknown (a region was not counted), starting, healthy, out_of_service"`
 	Counted apphealth.Count `json:"counted" doc:"the sum over the regions that were counted"`
 	Regions []Part          `json:"regions" doc:"the worst first"`
 }
@@ -76,6 +77,22 @@ func Rank(parts map[string][]Part, compareNames func(a, b string) int) []App {
 	}
 	slices.SortFunc(apps, func(a, b App) int { return cmp.Or(compareHealth(a, b), compareNames(a.Name, b.Name)) })
 	return apps
+}
+
+// WithFailing returns the list in which some apps have the status RequestsFail, unless theirs is worse.
+func (l *List) WithFailing(failing map[string]bool) *List {
+	if len(failing) == 0 {
+		return l
+	}
+	out := *l
+	out.Apps = slices.Clone(l.Apps)
+	for i, app := range out.Apps {
+		if failing[app.Name] && app.Status != Down && app.Status != Unreachable {
+			out.Apps[i].Status = RequestsFail
+		}
+	}
+	slices.SortStableFunc(out.Apps, compareHealth)
+	return &out
 }
 
 // judge sums up some parts.

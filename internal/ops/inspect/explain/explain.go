@@ -15,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/canaryadmin"
@@ -41,6 +42,8 @@ type Answer struct {
 	Warnings  []string         `json:"warnings,omitempty"` // closed paths to the app's regions, findings that are cut off, and an outdated list of the home
 
 	AppWarnings []alarm.Alarm `json:"app_warnings,omitempty"` // the router's warnings that name the app
+
+	Requests []requestcount.App `json:"requests,omitempty"` // of the whole app at all edges, by region
 
 	Pool         *poolview.Pool `json:"pool,omitempty"` // of the edge in the query
 	EdgeWithHome string         `json:"-"`              // if the query names no edge: one whose pool may differ from this answer
@@ -181,6 +184,7 @@ func (a *Answer) explain(v *view, service string) error {
 	a.explainHeld()
 	a.explainBrokenProxies(v.fleet.Alarms)
 	a.findWarnings(v.fleet.Warnings)
+	a.Requests = slices.DeleteFunc(v.fleet.Requests, func(r requestcount.App) bool { return r.App != a.App })
 	return nil
 }
 

@@ -46,6 +46,7 @@ func OfView(v *health.View) Survey {
 	summary := overview.Summarize(v, "")
 	s := Survey{Processes: processesOf(summary.Proto(&routerpb.FleetRequest{Edges: true})), Alarms: summary.Alarms}
 	s.Warnings = summary.Warnings
+	s.Requests = summary.Requests
 	s.Runway = summary.Runway
 	for i, p := range slices.DeleteFunc(slices.Clone(v.Processes), overview.HasExpired) { // both lists have the edges last
 		one := &s.Processes[i]

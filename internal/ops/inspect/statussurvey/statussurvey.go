@@ -12,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -21,9 +22,10 @@ import (
 // Survey is the state of a fleet, or of a part of it.
 type Survey struct {
 	Processes []Process
-	Alarms    []alarm.Alarm    // as alarm.Lines arranges them
-	Warnings  []alarm.Alarm    // the most urgent first
-	Runway    *overview.Runway // nil if no process renews its certificate, or if only a part was asked
+	Alarms    []alarm.Alarm      // as alarm.Lines arranges them
+	Warnings  []alarm.Alarm      // the most urgent first
+	Requests  []requestcount.App // those with the most errors first
+	Runway    *overview.Runway   // nil if no process renews its certificate, or if only a part was asked
 
 	only    string                 // the one node that was asked; empty for a whole fleet
 	globals regionpb.GlobalContact // of that node
@@ -81,6 +83,9 @@ func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
 	}
 	s := Survey{Processes: processesOf(reply), Alarms: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
 	s.Warnings = overview.TroublesFromProto(reply.GetWarnings(), time.Now())
+	requests := requestcount.Table{}
+	requests.AddProto(reply.GetRequestCounts())
+	s.Requests = requests.Apps()
 	s.Runway = overview.RunwayFromProto(reply.GetRunway())
 	others, _ := c.Routers() // AskRouter has returned its error
 	others = slices.DeleteFunc(others, func(p client.Endpoint) bool {

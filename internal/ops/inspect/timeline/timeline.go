@@ -240,7 +240,7 @@ func concerns(c history.Change, region string) bool {
 	if c.Region == region || c.What == "router" {
 		return true
 	}
-	return c.What == "alarm" && (inRegion(c.Name) || slices.ContainsFunc(c.Where, inRegion))
+	return c.IsProblem() && (inRegion(c.Name) || slices.ContainsFunc(c.Where, inRegion))
 }
 
 // routerAPI reads the JSON API of a router.

@@ -722,6 +722,7 @@ type WatchRequest struct {
 	//	*WatchRequest_Check
 	//	*WatchRequest_TrialAnswer
 	//	*WatchRequest_RouteTable
+	//	*WatchRequest_RequestCounts
 	Part          isWatchRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -845,6 +846,15 @@ func (x *WatchRequest) GetRouteTable() *RouteTable {
 	return nil
 }
 
+func (x *WatchRequest) GetRequestCounts() *RequestCounts {
+	if x != nil {
+		if x, ok := x.Part.(*WatchRequest_RequestCounts); ok {
+			return x.RequestCounts
+		}
+	}
+	return nil
+}
+
 type isWatchRequest_Part interface {
 	isWatchRequest_Part()
 }
@@ -885,6 +895,10 @@ type WatchRequest_RouteTable struct {
 	RouteTable *RouteTable `protobuf:"bytes,20,opt,name=route_table,json=routeTable,proto3,oneof"` // to a route_query
 }
 
+type WatchRequest_RequestCounts struct {
+	RequestCounts *RequestCounts `protobuf:"bytes,21,opt,name=request_counts,json=requestCounts,proto3,oneof"` // replaces the one before, and holds for 8 s
+}
+
 func (*WatchRequest_Hello) isWatchRequest_Part() {}
 
 func (*WatchRequest_AddApp) isWatchRequest_Part() {}
@@ -902,6 +916,8 @@ func (*WatchRequest_Check) isWatchRequest_Part() {}
 func (*WatchRequest_TrialAnswer) isWatchRequest_Part() {}
 
 func (*WatchRequest_RouteTable) isWatchRequest_Part() {}
+
+func (*WatchRequest_RequestCounts) isWatchRequest_Part() {}
 
 type WatchHello struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1572,7 +1588,6 @@ type EdgeReport struct {
 	ProbeFindings     []*ProbeFinding `protobuf:"bytes,23,rep,name=probe_findings,json=probeFindings,proto3" json:"probe_findings,omitempty"`                // at most 200, the home's first
 	ProbeFindingCount uint32          `protobuf:"varint,24,opt,name=probe_finding_count,json=probeFindingCount,proto3" json:"probe_finding_count,omitempty"` // of all findings
 	ClosedPaths       []*ClosedPath   `protobuf:"bytes,25,rep,name=closed_paths,json=closedPaths,proto3" json:"closed_paths,omitempty"`                      // at most one for each region and cause
-	Requests          *Requests       `protobuf:"bytes,26,opt,name=requests,proto3" json:"requests,omitempty"`                                               // absent if the proxy does not count them
 	OpenRegions       []string        `protobuf:"bytes,27,rep,name=open_regions,json=openRegions,proto3" json:"open_regions,omitempty"`                      // its probes have found open ports there, and are not all failing; sorted, at most 100
 	LaterOrders       []*RegionInfo   `protobuf:"bytes,50,rep,name=later_orders,json=laterOrders,proto3" json:"later_orders,omitempty"`                      // the proxy's orders about the regions for which its router has sent an earlier one; at most 64
 	unknownFields     protoimpl.UnknownFields
@@ -1770,13 +1785,6 @@ func (x *EdgeReport) GetClosedPaths() []*ClosedPath {
 	return nil
 }
 
-func (x *EdgeReport) GetRequests() *Requests {
-	if x != nil {
-		return x.Requests
-	}
-	return nil
-}
-
 func (x *EdgeReport) GetOpenRegions() []string {
 	if x != nil {
 		return x.OpenRegions
@@ -1791,31 +1799,28 @@ func (x *EdgeReport) GetLaterOrders() []*RegionInfo {
 	return nil
 }
 
-// Requests counts the requests that a proxy has answered in the last few seconds.
-type Requests struct {
+// RequestCounts is what a proxy has counted. It sends them every 2 s, while it has any.
+type RequestCounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sent          uint32                 `protobuf:"varint,1,opt,name=sent,proto3" json:"sent,omitempty"`
-	Failed        uint32                 `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`                     // no machine answered, or one answered with a status of 500 or above
-	WindowMs      uint32                 `protobuf:"varint,3,opt,name=window_ms,json=windowMs,proto3" json:"window_ms,omitempty"` // the time that the counts cover
-	WorstApp      string                 `protobuf:"bytes,4,opt,name=worst_app,json=worstApp,proto3" json:"worst_app,omitempty"`  // the app with the most failures; may be empty
+	Counts        []*RequestCount        `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"` // the apps with the most errors first; the router reads 500
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Requests) Reset() {
-	*x = Requests{}
+func (x *RequestCounts) Reset() {
+	*x = RequestCounts{}
 	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Requests) String() string {
+func (x *RequestCounts) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Requests) ProtoMessage() {}
+func (*RequestCounts) ProtoMessage() {}
 
-func (x *Requests) ProtoReflect() protoreflect.Message {
+func (x *RequestCounts) ProtoReflect() protoreflect.Message {
 	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1827,37 +1832,117 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Requests.ProtoReflect.Descriptor instead.
-func (*Requests) Descriptor() ([]byte, []int) {
+// Deprecated: Use RequestCounts.ProtoReflect.Descriptor instead.
+func (*RequestCounts) Descriptor() ([]byte, []int) {
 	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
 }
 
-func (x *Requests) GetSent() uint32 {
+func (x *RequestCounts) GetCounts() []*RequestCount {
 	if x != nil {
-		return x.Sent
+		return x.Counts
 	}
-	return 0
+	return nil
 }
 
-func (x *Requests) GetFailed() uint32 {
-	if x != nil {
-		return x.Failed
-	}
-	return 0
+// RequestCount has the tries at the machines of one release of an app in one region, and the errors among them.
+type RequestCount struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	App            string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`            // empty for the sum of further apps
+	Region         string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`      // of the machines; the proxy's home for requests without a machine
+	Release        string                 `protobuf:"bytes,3,opt,name=release,proto3" json:"release,omitempty"`    // empty if it is unknown, and for the sum of further releases
+	Foreign        bool                   `protobuf:"varint,4,opt,name=foreign,proto3" json:"foreign,omitempty"`   // the router sets it if the region is not the proxy's home
+	Requests       uint64                 `protobuf:"varint,5,opt,name=requests,proto3" json:"requests,omitempty"` // in the last minute
+	Errors         uint64                 `protobuf:"varint,6,opt,name=errors,proto3" json:"errors,omitempty"`
+	RecentRequests uint64                 `protobuf:"varint,7,opt,name=recent_requests,json=recentRequests,proto3" json:"recent_requests,omitempty"` // in the last 10 s
+	RecentErrors   uint64                 `protobuf:"varint,8,opt,name=recent_errors,json=recentErrors,proto3" json:"recent_errors,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
-func (x *Requests) GetWindowMs() uint32 {
-	if x != nil {
-		return x.WindowMs
-	}
-	return 0
+func (x *RequestCount) Reset() {
+	*x = RequestCount{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
 }
 
-func (x *Requests) GetWorstApp() string {
+func (x *RequestCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestCount) ProtoMessage() {}
+
+func (x *RequestCount) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
-		return x.WorstApp
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestCount.ProtoReflect.Descriptor instead.
+func (*RequestCount) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *RequestCount) GetApp() string {
+	if x != nil {
+		return x.App
 	}
 	return ""
+}
+
+func (x *RequestCount) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *RequestCount) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *RequestCount) GetForeign() bool {
+	if x != nil {
+		return x.Foreign
+	}
+	return false
+}
+
+func (x *RequestCount) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *RequestCount) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *RequestCount) GetRecentRequests() uint64 {
+	if x != nil {
+		return x.RecentRequests
+	}
+	return 0
+}
+
+func (x *RequestCount) GetRecentErrors() uint64 {
+	if x != nil {
+		return x.RecentErrors
+	}
+	return 0
 }
 
 // ProbeFinding is what a proxy's host has found at the ports of machines that nobody confirms.
@@ -1874,7 +1959,7 @@ type ProbeFinding struct {
 
 func (x *ProbeFinding) Reset() {
 	*x = ProbeFinding{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1886,7 +1971,7 @@ func (x *ProbeFinding) String() string {
 func (*ProbeFinding) ProtoMessage() {}
 
 func (x *ProbeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1899,7 +1984,7 @@ func (x *ProbeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeFinding.ProtoReflect.Descriptor instead.
 func (*ProbeFinding) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ProbeFinding) GetRegion() string {
@@ -1954,7 +2039,7 @@ type ClosedPath struct {
 
 func (x *ClosedPath) Reset() {
 	*x = ClosedPath{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2051,7 @@ func (x *ClosedPath) String() string {
 func (*ClosedPath) ProtoMessage() {}
 
 func (x *ClosedPath) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2064,7 @@ func (x *ClosedPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedPath.ProtoReflect.Descriptor instead.
 func (*ClosedPath) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClosedPath) GetRegion() string {
@@ -2047,7 +2132,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2144,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2157,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Place) GetHome() string {
@@ -2140,7 +2225,7 @@ type Spill struct {
 
 func (x *Spill) Reset() {
 	*x = Spill{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2237,7 @@ func (x *Spill) String() string {
 func (*Spill) ProtoMessage() {}
 
 func (x *Spill) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2250,7 @@ func (x *Spill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spill.ProtoReflect.Descriptor instead.
 func (*Spill) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Spill) GetApp() string {
@@ -2221,7 +2306,7 @@ type SpillShare struct {
 
 func (x *SpillShare) Reset() {
 	*x = SpillShare{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2318,7 @@ func (x *SpillShare) String() string {
 func (*SpillShare) ProtoMessage() {}
 
 func (x *SpillShare) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2331,7 @@ func (x *SpillShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpillShare.ProtoReflect.Descriptor instead.
 func (*SpillShare) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SpillShare) GetRegion() string {
@@ -2297,7 +2382,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2394,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2407,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WatchResponse) GetApp() string {
@@ -2637,7 +2722,7 @@ type WatchBundle struct {
 
 func (x *WatchBundle) Reset() {
 	*x = WatchBundle{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2734,7 @@ func (x *WatchBundle) String() string {
 func (*WatchBundle) ProtoMessage() {}
 
 func (x *WatchBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2747,7 @@ func (x *WatchBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBundle.ProtoReflect.Descriptor instead.
 func (*WatchBundle) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WatchBundle) GetMessages() []*WatchResponse {
@@ -2686,7 +2771,7 @@ type RegionList struct {
 
 func (x *RegionList) Reset() {
 	*x = RegionList{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2698,7 +2783,7 @@ func (x *RegionList) String() string {
 func (*RegionList) ProtoMessage() {}
 
 func (x *RegionList) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2711,7 +2796,7 @@ func (x *RegionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionList.ProtoReflect.Descriptor instead.
 func (*RegionList) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RegionList) GetRegions() []*RegionInfo {
@@ -2741,7 +2826,7 @@ type MachineHeld struct {
 
 func (x *MachineHeld) Reset() {
 	*x = MachineHeld{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2838,7 @@ func (x *MachineHeld) String() string {
 func (*MachineHeld) ProtoMessage() {}
 
 func (x *MachineHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2851,7 @@ func (x *MachineHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineHeld.ProtoReflect.Descriptor instead.
 func (*MachineHeld) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MachineHeld) GetWorker() string {
@@ -2798,7 +2883,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2895,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2908,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 type Bookmark struct {
@@ -2834,7 +2919,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2931,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +2944,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 // AppLeft ends the watch of an app that the client has not added by name: it has
@@ -2873,7 +2958,7 @@ type AppLeft struct {
 
 func (x *AppLeft) Reset() {
 	*x = AppLeft{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +2970,7 @@ func (x *AppLeft) String() string {
 func (*AppLeft) ProtoMessage() {}
 
 func (x *AppLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +2983,7 @@ func (x *AppLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
 func (*AppLeft) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -2913,7 +2998,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3010,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3023,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -2963,7 +3048,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3060,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3073,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 type AppSynced struct {
@@ -3001,7 +3086,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3098,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3111,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -3058,7 +3143,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3155,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3168,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -3122,7 +3207,7 @@ type ListAppHealthRequest struct {
 
 func (x *ListAppHealthRequest) Reset() {
 	*x = ListAppHealthRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3219,7 @@ func (x *ListAppHealthRequest) String() string {
 func (*ListAppHealthRequest) ProtoMessage() {}
 
 func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3232,7 @@ func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListAppHealthRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 type ListAppHealthResponse struct {
@@ -3161,7 +3246,7 @@ type ListAppHealthResponse struct {
 
 func (x *ListAppHealthResponse) Reset() {
 	*x = ListAppHealthResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3258,7 @@ func (x *ListAppHealthResponse) String() string {
 func (*ListAppHealthResponse) ProtoMessage() {}
 
 func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3271,7 @@ func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListAppHealthResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListAppHealthResponse) GetApp() string {
@@ -3218,7 +3303,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3315,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3328,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 type ListRegionsResponse struct {
@@ -3255,7 +3340,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3267,7 +3352,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3280,7 +3365,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -3308,7 +3393,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3320,7 +3405,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3333,7 +3418,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -3418,7 +3503,7 @@ type OrderVersions struct {
 
 func (x *OrderVersions) Reset() {
 	*x = OrderVersions{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3430,7 +3515,7 @@ func (x *OrderVersions) String() string {
 func (*OrderVersions) ProtoMessage() {}
 
 func (x *OrderVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3443,7 +3528,7 @@ func (x *OrderVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderVersions.ProtoReflect.Descriptor instead.
 func (*OrderVersions) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *OrderVersions) GetDrain() int64 {
@@ -3474,7 +3559,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3486,7 +3571,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3499,7 +3584,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Transit) GetTier() string {
@@ -3538,7 +3623,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3550,7 +3635,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3563,7 +3648,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 type StatusResponse struct {
@@ -3584,14 +3669,15 @@ type StatusResponse struct {
 	EdgeReports           []*EdgeReport          `protobuf:"bytes,14,rep,name=edge_reports,json=edgeReports,proto3" json:"edge_reports,omitempty"` // of the clients that watch here and send one; those with alarms first
 	Protocol              uint32                 `protobuf:"varint,15,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // the newest that it speaks
 	Facts                 *v1.Facts              `protobuf:"bytes,16,opt,name=facts,proto3" json:"facts,omitempty"`
-	Roster                []*RosterEntry         `protobuf:"bytes,17,rep,name=roster,proto3" json:"roster,omitempty"` // what it expects, and what has left; without region nodes, and only for routers
+	Roster                []*RosterEntry         `protobuf:"bytes,17,rep,name=roster,proto3" json:"roster,omitempty"`                                    // what it expects, and what has left; without region nodes, and only for routers
+	RequestCounts         []*RequestCount        `protobuf:"bytes,18,rep,name=request_counts,json=requestCounts,proto3" json:"request_counts,omitempty"` // the sums of the clients that watch here
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3603,7 +3689,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3616,7 +3702,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -3738,6 +3824,13 @@ func (x *StatusResponse) GetRoster() []*RosterEntry {
 	return nil
 }
 
+func (x *StatusResponse) GetRequestCounts() []*RequestCount {
+	if x != nil {
+		return x.RequestCounts
+	}
+	return nil
+}
+
 // RosterEntry is a process in the roster. It is expected if it was seen after it left.
 type RosterEntry struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
@@ -3756,7 +3849,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +3861,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +3874,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -3857,7 +3950,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3869,7 +3962,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3882,7 +3975,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -3907,7 +4000,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +4012,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4025,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 type ReportStopRequest struct {
@@ -3943,7 +4036,7 @@ type ReportStopRequest struct {
 
 func (x *ReportStopRequest) Reset() {
 	*x = ReportStopRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4048,7 @@ func (x *ReportStopRequest) String() string {
 func (*ReportStopRequest) ProtoMessage() {}
 
 func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4061,7 @@ func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopRequest.ProtoReflect.Descriptor instead.
 func (*ReportStopRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
 }
 
 type ReportStopResponse struct {
@@ -3979,7 +4072,7 @@ type ReportStopResponse struct {
 
 func (x *ReportStopResponse) Reset() {
 	*x = ReportStopResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3991,7 +4084,7 @@ func (x *ReportStopResponse) String() string {
 func (*ReportStopResponse) ProtoMessage() {}
 
 func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4004,7 +4097,7 @@ func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopResponse.ProtoReflect.Descriptor instead.
 func (*ReportStopResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
 }
 
 type FleetRequest struct {
@@ -4019,7 +4112,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4124,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4137,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -4072,17 +4165,18 @@ type FleetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Complete      bool                   `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"` // every region is covered, and the list of regions is current
 	Processes     []*Process             `protobuf:"bytes,2,rep,name=processes,proto3" json:"processes,omitempty"`
-	Troubles      []*Trouble             `protobuf:"bytes,3,rep,name=troubles,proto3" json:"troubles,omitempty"`          // the heaviest first
-	Certificates  bool                   `protobuf:"varint,4,opt,name=certificates,proto3" json:"certificates,omitempty"` // as requested
-	Runway        *Runway                `protobuf:"bytes,5,opt,name=runway,proto3" json:"runway,omitempty"`              // absent if no process renews its certificate
-	Warnings      []*Trouble             `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`          // unlike troubles, they change no exit code
+	Troubles      []*Trouble             `protobuf:"bytes,3,rep,name=troubles,proto3" json:"troubles,omitempty"`                                // the heaviest first
+	Certificates  bool                   `protobuf:"varint,4,opt,name=certificates,proto3" json:"certificates,omitempty"`                       // as requested
+	Runway        *Runway                `protobuf:"bytes,5,opt,name=runway,proto3" json:"runway,omitempty"`                                    // absent if no process renews its certificate
+	Warnings      []*Trouble             `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                                // unlike troubles, they change no exit code
+	RequestCounts []*RequestCount        `protobuf:"bytes,7,rep,name=request_counts,json=requestCounts,proto3" json:"request_counts,omitempty"` // the sums of all routers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4094,7 +4188,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4107,7 +4201,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -4152,6 +4246,13 @@ func (x *FleetResponse) GetWarnings() []*Trouble {
 	return nil
 }
 
+func (x *FleetResponse) GetRequestCounts() []*RequestCount {
+	if x != nil {
+		return x.RequestCounts
+	}
+	return nil
+}
+
 // Runway says how long the fleet would run on with all global nodes down.
 type Runway struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4164,7 +4265,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4277,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4290,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -4239,7 +4340,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4352,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4365,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Process) GetRole() string {
@@ -4406,7 +4507,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4418,7 +4519,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4431,7 +4532,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Trouble) GetKind() string {
@@ -4573,7 +4674,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4585,7 +4686,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4598,7 +4699,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Step) GetText() string {
@@ -4637,7 +4738,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4649,7 +4750,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4662,7 +4763,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
 }
 
 type ListCanariesResponse struct {
@@ -4677,7 +4778,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +4790,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +4803,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -4750,7 +4851,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4762,7 +4863,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4775,7 +4876,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Canary) GetName() string {
@@ -4853,7 +4954,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4865,7 +4966,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4878,7 +4979,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Hold) GetRegion() string {
@@ -4956,7 +5057,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4968,7 +5069,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4981,7 +5082,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -5014,7 +5115,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5127,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5140,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -5061,7 +5162,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5073,7 +5174,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5086,7 +5187,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -5119,7 +5220,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5131,7 +5232,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5144,7 +5245,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -5163,7 +5264,7 @@ type ExchangeAcmeEdgesRequest struct {
 
 func (x *ExchangeAcmeEdgesRequest) Reset() {
 	*x = ExchangeAcmeEdgesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5175,7 +5276,7 @@ func (x *ExchangeAcmeEdgesRequest) String() string {
 func (*ExchangeAcmeEdgesRequest) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5188,7 +5289,7 @@ func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ExchangeAcmeEdgesRequest) GetListen() string {
@@ -5207,7 +5308,7 @@ type ExchangeAcmeEdgesResponse struct {
 
 func (x *ExchangeAcmeEdgesResponse) Reset() {
 	*x = ExchangeAcmeEdgesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5219,7 +5320,7 @@ func (x *ExchangeAcmeEdgesResponse) String() string {
 func (*ExchangeAcmeEdgesResponse) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5232,7 +5333,7 @@ func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ExchangeAcmeEdgesResponse) GetEdges() []*AcmeEdge {
@@ -5254,7 +5355,7 @@ type AcmeEdge struct {
 
 func (x *AcmeEdge) Reset() {
 	*x = AcmeEdge{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5266,7 +5367,7 @@ func (x *AcmeEdge) String() string {
 func (*AcmeEdge) ProtoMessage() {}
 
 func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5279,7 +5380,7 @@ func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeEdge.ProtoReflect.Descriptor instead.
 func (*AcmeEdge) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AcmeEdge) GetName() string {
@@ -5312,7 +5413,7 @@ type ListRouteSettingsRequest struct {
 
 func (x *ListRouteSettingsRequest) Reset() {
 	*x = ListRouteSettingsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5324,7 +5425,7 @@ func (x *ListRouteSettingsRequest) String() string {
 func (*ListRouteSettingsRequest) ProtoMessage() {}
 
 func (x *ListRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5337,7 +5438,7 @@ func (x *ListRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*ListRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListRouteSettingsRequest) GetHome() string {
@@ -5357,7 +5458,7 @@ type ListRouteSettingsResponse struct {
 
 func (x *ListRouteSettingsResponse) Reset() {
 	*x = ListRouteSettingsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5369,7 +5470,7 @@ func (x *ListRouteSettingsResponse) String() string {
 func (*ListRouteSettingsResponse) ProtoMessage() {}
 
 func (x *ListRouteSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5382,7 +5483,7 @@ func (x *ListRouteSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRouteSettingsResponse.ProtoReflect.Descriptor instead.
 func (*ListRouteSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListRouteSettingsResponse) GetFiles() []*EdgeSettingsFile {
@@ -5411,7 +5512,7 @@ type EdgeSettingsFile struct {
 
 func (x *EdgeSettingsFile) Reset() {
 	*x = EdgeSettingsFile{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5423,7 +5524,7 @@ func (x *EdgeSettingsFile) String() string {
 func (*EdgeSettingsFile) ProtoMessage() {}
 
 func (x *EdgeSettingsFile) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5436,7 +5537,7 @@ func (x *EdgeSettingsFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSettingsFile.ProtoReflect.Descriptor instead.
 func (*EdgeSettingsFile) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *EdgeSettingsFile) GetPattern() string {
@@ -5470,7 +5571,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5482,7 +5583,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5495,7 +5596,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetRoutesRequest) GetEdge() string {
@@ -5521,7 +5622,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5533,7 +5634,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[71]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5546,7 +5647,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetRoutesResponse) GetTable() *RouteTable {
@@ -5568,7 +5669,7 @@ type RouteQuery struct {
 
 func (x *RouteQuery) Reset() {
 	*x = RouteQuery{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5580,7 +5681,7 @@ func (x *RouteQuery) String() string {
 func (*RouteQuery) ProtoMessage() {}
 
 func (x *RouteQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[72]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +5694,7 @@ func (x *RouteQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteQuery.ProtoReflect.Descriptor instead.
 func (*RouteQuery) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RouteQuery) GetHost() string {
@@ -5634,7 +5735,7 @@ type RouteTable struct {
 
 func (x *RouteTable) Reset() {
 	*x = RouteTable{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5646,7 +5747,7 @@ func (x *RouteTable) String() string {
 func (*RouteTable) ProtoMessage() {}
 
 func (x *RouteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[73]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5659,7 +5760,7 @@ func (x *RouteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTable.ProtoReflect.Descriptor instead.
 func (*RouteTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RouteTable) GetHome() string {
@@ -5736,7 +5837,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5748,7 +5849,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[74]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5761,7 +5862,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Route) GetRoute() string {
@@ -5840,7 +5941,7 @@ type RefusedClaim struct {
 
 func (x *RefusedClaim) Reset() {
 	*x = RefusedClaim{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5852,7 +5953,7 @@ func (x *RefusedClaim) String() string {
 func (*RefusedClaim) ProtoMessage() {}
 
 func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[75]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5865,7 +5966,7 @@ func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedClaim.ProtoReflect.Descriptor instead.
 func (*RefusedClaim) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RefusedClaim) GetClaim() *Route {
@@ -5904,7 +6005,7 @@ type ListNamesakesRequest struct {
 
 func (x *ListNamesakesRequest) Reset() {
 	*x = ListNamesakesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[76]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5916,7 +6017,7 @@ func (x *ListNamesakesRequest) String() string {
 func (*ListNamesakesRequest) ProtoMessage() {}
 
 func (x *ListNamesakesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[76]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5929,7 +6030,7 @@ func (x *ListNamesakesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamesakesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamesakesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{76}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{77}
 }
 
 type ListNamesakesResponse struct {
@@ -5941,7 +6042,7 @@ type ListNamesakesResponse struct {
 
 func (x *ListNamesakesResponse) Reset() {
 	*x = ListNamesakesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[77]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5953,7 +6054,7 @@ func (x *ListNamesakesResponse) String() string {
 func (*ListNamesakesResponse) ProtoMessage() {}
 
 func (x *ListNamesakesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[77]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5966,7 +6067,7 @@ func (x *ListNamesakesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamesakesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamesakesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{77}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListNamesakesResponse) GetNamesakes() []*Namesake {
@@ -5987,7 +6088,7 @@ type Namesake struct {
 
 func (x *Namesake) Reset() {
 	*x = Namesake{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[78]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5999,7 +6100,7 @@ func (x *Namesake) String() string {
 func (*Namesake) ProtoMessage() {}
 
 func (x *Namesake) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[78]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6012,7 +6113,7 @@ func (x *Namesake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namesake.ProtoReflect.Descriptor instead.
 func (*Namesake) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{78}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Namesake) GetInstance() *v1.Instance {
@@ -6084,7 +6185,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\tsatisfied\x18\x02 \x01(\bR\tsatisfied\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\x04R\x04rows\x12\x18\n" +
-	"\anotices\x18\x05 \x03(\tR\anotices\"\xc6\x04\n" +
+	"\anotices\x18\x05 \x03(\tR\anotices\"\x93\x05\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.router.v1.WatchHelloH\x00R\x05hello\x12\x19\n" +
 	"\aadd_app\x18\x02 \x01(\tH\x00R\x06addApp\x12\x1f\n" +
@@ -6096,7 +6197,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x05check\x18\v \x01(\v2\x1f.firebreak.router.v1.CheckStateH\x00R\x05check\x12E\n" +
 	"\ftrial_answer\x18\f \x01(\v2 .firebreak.router.v1.TrialAnswerH\x00R\vtrialAnswer\x12B\n" +
 	"\vroute_table\x18\x14 \x01(\v2\x1f.firebreak.router.v1.RouteTableH\x00R\n" +
-	"routeTableB\x06\n" +
+	"routeTable\x12K\n" +
+	"\x0erequest_counts\x18\x15 \x01(\v2\".firebreak.router.v1.RequestCountsH\x00R\rrequestCountsB\x06\n" +
 	"\x04partJ\x04\b\x04\x10\x05J\x04\b\x06\x10\aJ\x04\b\t\x10\n" +
 	"J\x04\b\n" +
 	"\x10\vR\x03ackR\x06answerR\bprogressR\bhome_app\"\xe1\x03\n" +
@@ -6149,7 +6251,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fOtherRouters\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
-	"\fConfirmation\"\xd7\b\n" +
+	"\fConfirmation\"\xac\b\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -6177,15 +6279,20 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\rexposed_count\x18\x16 \x01(\rR\fexposedCount\x12H\n" +
 	"\x0eprobe_findings\x18\x17 \x03(\v2!.firebreak.router.v1.ProbeFindingR\rprobeFindings\x12.\n" +
 	"\x13probe_finding_count\x18\x18 \x01(\rR\x11probeFindingCount\x12B\n" +
-	"\fclosed_paths\x18\x19 \x03(\v2\x1f.firebreak.router.v1.ClosedPathR\vclosedPaths\x129\n" +
-	"\brequests\x18\x1a \x01(\v2\x1d.firebreak.router.v1.RequestsR\brequests\x12!\n" +
+	"\fclosed_paths\x18\x19 \x03(\v2\x1f.firebreak.router.v1.ClosedPathR\vclosedPaths\x12!\n" +
 	"\fopen_regions\x18\x1b \x03(\tR\vopenRegions\x12B\n" +
-	"\flater_orders\x182 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\vlaterOrders\"p\n" +
-	"\bRequests\x12\x12\n" +
-	"\x04sent\x18\x01 \x01(\rR\x04sent\x12\x16\n" +
-	"\x06failed\x18\x02 \x01(\rR\x06failed\x12\x1b\n" +
-	"\twindow_ms\x18\x03 \x01(\rR\bwindowMs\x12\x1b\n" +
-	"\tworst_app\x18\x04 \x01(\tR\bworstApp\"\x8c\x01\n" +
+	"\flater_orders\x182 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\vlaterOrdersJ\x04\b\x1a\x10\x1bR\brequests\"J\n" +
+	"\rRequestCounts\x129\n" +
+	"\x06counts\x18\x01 \x03(\v2!.firebreak.router.v1.RequestCountR\x06counts\"\xee\x01\n" +
+	"\fRequestCount\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
+	"\arelease\x18\x03 \x01(\tR\arelease\x12\x18\n" +
+	"\aforeign\x18\x04 \x01(\bR\aforeign\x12\x1a\n" +
+	"\brequests\x18\x05 \x01(\x04R\brequests\x12\x16\n" +
+	"\x06errors\x18\x06 \x01(\x04R\x06errors\x12'\n" +
+	"\x0frecent_requests\x18\a \x01(\x04R\x0erecentRequests\x12#\n" +
+	"\rrecent_errors\x18\b \x01(\x04R\frecentErrors\"\x8c\x01\n" +
 	"\fProbeFinding\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
@@ -6310,7 +6417,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06p50_us\x18\x02 \x01(\x03R\x05p50Us\x12\x15\n" +
 	"\x06p99_us\x18\x03 \x01(\x03R\x05p99Us\x12\x18\n" +
 	"\asamples\x18\x04 \x01(\rR\asamples\"\x0f\n" +
-	"\rStatusRequest\"\x85\x05\n" +
+	"\rStatusRequest\"\xcf\x05\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -6331,7 +6438,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fedge_reports\x18\x0e \x03(\v2\x1f.firebreak.router.v1.EdgeReportR\vedgeReports\x12\x1a\n" +
 	"\bprotocol\x18\x0f \x01(\rR\bprotocol\x121\n" +
 	"\x05facts\x18\x10 \x01(\v2\x1b.firebreak.cluster.v1.FactsR\x05facts\x128\n" +
-	"\x06roster\x18\x11 \x03(\v2 .firebreak.router.v1.RosterEntryR\x06roster\"\x9d\x02\n" +
+	"\x06roster\x18\x11 \x03(\v2 .firebreak.router.v1.RosterEntryR\x06roster\x12H\n" +
+	"\x0erequest_counts\x18\x12 \x03(\v2!.firebreak.router.v1.RequestCountR\rrequestCounts\"\x9d\x02\n" +
 	"\vRosterEntry\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -6354,14 +6462,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fFleetRequest\x12\x14\n" +
 	"\x05edges\x18\x01 \x01(\bR\x05edges\x12\"\n" +
 	"\fcertificates\x18\x02 \x01(\bR\fcertificates\x12\x19\n" +
-	"\bedges_of\x18\x03 \x01(\tR\aedgesOf\"\xb4\x02\n" +
+	"\bedges_of\x18\x03 \x01(\tR\aedgesOf\"\xfe\x02\n" +
 	"\rFleetResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
 	"\tprocesses\x18\x02 \x03(\v2\x1c.firebreak.router.v1.ProcessR\tprocesses\x128\n" +
 	"\btroubles\x18\x03 \x03(\v2\x1c.firebreak.router.v1.TroubleR\btroubles\x12\"\n" +
 	"\fcertificates\x18\x04 \x01(\bR\fcertificates\x123\n" +
 	"\x06runway\x18\x05 \x01(\v2\x1b.firebreak.router.v1.RunwayR\x06runway\x128\n" +
-	"\bwarnings\x18\x06 \x03(\v2\x1c.firebreak.router.v1.TroubleR\bwarnings\"e\n" +
+	"\bwarnings\x18\x06 \x03(\v2\x1c.firebreak.router.v1.TroubleR\bwarnings\x12H\n" +
+	"\x0erequest_counts\x18\a \x03(\v2!.firebreak.router.v1.RequestCountR\rrequestCounts\"e\n" +
 	"\x06Runway\x12 \n" +
 	"\fends_unix_ms\x18\x01 \x01(\x03R\n" +
 	"endsUnixMs\x12\x18\n" +
@@ -6555,7 +6664,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                       // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),             // 1: firebreak.router.v1.LookupRequest
@@ -6577,214 +6686,218 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*Goodbye)(nil),                   // 17: firebreak.router.v1.Goodbye
 	(*Confirmation)(nil),              // 18: firebreak.router.v1.Confirmation
 	(*EdgeReport)(nil),                // 19: firebreak.router.v1.EdgeReport
-	(*Requests)(nil),                  // 20: firebreak.router.v1.Requests
-	(*ProbeFinding)(nil),              // 21: firebreak.router.v1.ProbeFinding
-	(*ClosedPath)(nil),                // 22: firebreak.router.v1.ClosedPath
-	(*Place)(nil),                     // 23: firebreak.router.v1.Place
-	(*Spill)(nil),                     // 24: firebreak.router.v1.Spill
-	(*SpillShare)(nil),                // 25: firebreak.router.v1.SpillShare
-	(*WatchResponse)(nil),             // 26: firebreak.router.v1.WatchResponse
-	(*WatchBundle)(nil),               // 27: firebreak.router.v1.WatchBundle
-	(*RegionList)(nil),                // 28: firebreak.router.v1.RegionList
-	(*MachineHeld)(nil),               // 29: firebreak.router.v1.MachineHeld
-	(*RegionReset)(nil),               // 30: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),                  // 31: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),                   // 32: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),                // 33: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),              // 34: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),                 // 35: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),              // 36: firebreak.router.v1.RegionStatus
-	(*ListAppHealthRequest)(nil),      // 37: firebreak.router.v1.ListAppHealthRequest
-	(*ListAppHealthResponse)(nil),     // 38: firebreak.router.v1.ListAppHealthResponse
-	(*ListRegionsRequest)(nil),        // 39: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),       // 40: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),                // 41: firebreak.router.v1.RegionInfo
-	(*OrderVersions)(nil),             // 42: firebreak.router.v1.OrderVersions
-	(*Transit)(nil),                   // 43: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),             // 44: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),            // 45: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),               // 46: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),             // 47: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),            // 48: firebreak.router.v1.ForgetResponse
-	(*ReportStopRequest)(nil),         // 49: firebreak.router.v1.ReportStopRequest
-	(*ReportStopResponse)(nil),        // 50: firebreak.router.v1.ReportStopResponse
-	(*FleetRequest)(nil),              // 51: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),             // 52: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),                    // 53: firebreak.router.v1.Runway
-	(*Process)(nil),                   // 54: firebreak.router.v1.Process
-	(*Trouble)(nil),                   // 55: firebreak.router.v1.Trouble
-	(*Step)(nil),                      // 56: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),       // 57: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil),      // 58: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),                    // 59: firebreak.router.v1.Canary
-	(*Hold)(nil),                      // 60: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),        // 61: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),       // 62: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),           // 63: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),          // 64: firebreak.router.v1.DenyHoldResponse
-	(*ExchangeAcmeEdgesRequest)(nil),  // 65: firebreak.router.v1.ExchangeAcmeEdgesRequest
-	(*ExchangeAcmeEdgesResponse)(nil), // 66: firebreak.router.v1.ExchangeAcmeEdgesResponse
-	(*AcmeEdge)(nil),                  // 67: firebreak.router.v1.AcmeEdge
-	(*ListRouteSettingsRequest)(nil),  // 68: firebreak.router.v1.ListRouteSettingsRequest
-	(*ListRouteSettingsResponse)(nil), // 69: firebreak.router.v1.ListRouteSettingsResponse
-	(*EdgeSettingsFile)(nil),          // 70: firebreak.router.v1.EdgeSettingsFile
-	(*GetRoutesRequest)(nil),          // 71: firebreak.router.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),         // 72: firebreak.router.v1.GetRoutesResponse
-	(*RouteQuery)(nil),                // 73: firebreak.router.v1.RouteQuery
-	(*RouteTable)(nil),                // 74: firebreak.router.v1.RouteTable
-	(*Route)(nil),                     // 75: firebreak.router.v1.Route
-	(*RefusedClaim)(nil),              // 76: firebreak.router.v1.RefusedClaim
-	(*ListNamesakesRequest)(nil),      // 77: firebreak.router.v1.ListNamesakesRequest
-	(*ListNamesakesResponse)(nil),     // 78: firebreak.router.v1.ListNamesakesResponse
-	(*Namesake)(nil),                  // 79: firebreak.router.v1.Namesake
-	nil,                               // 80: firebreak.router.v1.RegionList.RemovalsEntry
-	nil,                               // 81: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	nil,                               // 82: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),               // 83: firebreak.cluster.v1.Coverage
-	(*v11.Pool)(nil),                  // 84: firebreak.pool.v1.Pool
-	(*v1.Value)(nil),                  // 85: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                    // 86: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),                  // 87: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),               // 88: firebreak.cluster.v1.Instance
-	(*v12.Machine)(nil),               // 89: firebreak.region.v1.Machine
-	(*v12.MachineGone)(nil),           // 90: firebreak.region.v1.MachineGone
-	(*v13.RouteDecisions)(nil),        // 91: firebreak.global.v1.RouteDecisions
-	(*v1.Point)(nil),                  // 92: firebreak.cluster.v1.Point
-	(*v12.StatusResponse)(nil),        // 93: firebreak.region.v1.StatusResponse
-	(*v13.StatusResponse)(nil),        // 94: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),            // 95: firebreak.cluster.v1.Certificate
-	(*v12.MachineCount)(nil),          // 96: firebreak.region.v1.MachineCount
+	(*RequestCounts)(nil),             // 20: firebreak.router.v1.RequestCounts
+	(*RequestCount)(nil),              // 21: firebreak.router.v1.RequestCount
+	(*ProbeFinding)(nil),              // 22: firebreak.router.v1.ProbeFinding
+	(*ClosedPath)(nil),                // 23: firebreak.router.v1.ClosedPath
+	(*Place)(nil),                     // 24: firebreak.router.v1.Place
+	(*Spill)(nil),                     // 25: firebreak.router.v1.Spill
+	(*SpillShare)(nil),                // 26: firebreak.router.v1.SpillShare
+	(*WatchResponse)(nil),             // 27: firebreak.router.v1.WatchResponse
+	(*WatchBundle)(nil),               // 28: firebreak.router.v1.WatchBundle
+	(*RegionList)(nil),                // 29: firebreak.router.v1.RegionList
+	(*MachineHeld)(nil),               // 30: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),               // 31: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),                  // 32: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),                   // 33: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),                // 34: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),              // 35: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),                 // 36: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),              // 37: firebreak.router.v1.RegionStatus
+	(*ListAppHealthRequest)(nil),      // 38: firebreak.router.v1.ListAppHealthRequest
+	(*ListAppHealthResponse)(nil),     // 39: firebreak.router.v1.ListAppHealthResponse
+	(*ListRegionsRequest)(nil),        // 40: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),       // 41: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),                // 42: firebreak.router.v1.RegionInfo
+	(*OrderVersions)(nil),             // 43: firebreak.router.v1.OrderVersions
+	(*Transit)(nil),                   // 44: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),             // 45: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),            // 46: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),               // 47: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),             // 48: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),            // 49: firebreak.router.v1.ForgetResponse
+	(*ReportStopRequest)(nil),         // 50: firebreak.router.v1.ReportStopRequest
+	(*ReportStopResponse)(nil),        // 51: firebreak.router.v1.ReportStopResponse
+	(*FleetRequest)(nil),              // 52: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),             // 53: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),                    // 54: firebreak.router.v1.Runway
+	(*Process)(nil),                   // 55: firebreak.router.v1.Process
+	(*Trouble)(nil),                   // 56: firebreak.router.v1.Trouble
+	(*Step)(nil),                      // 57: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),       // 58: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil),      // 59: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),                    // 60: firebreak.router.v1.Canary
+	(*Hold)(nil),                      // 61: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),        // 62: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),       // 63: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),           // 64: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),          // 65: firebreak.router.v1.DenyHoldResponse
+	(*ExchangeAcmeEdgesRequest)(nil),  // 66: firebreak.router.v1.ExchangeAcmeEdgesRequest
+	(*ExchangeAcmeEdgesResponse)(nil), // 67: firebreak.router.v1.ExchangeAcmeEdgesResponse
+	(*AcmeEdge)(nil),                  // 68: firebreak.router.v1.AcmeEdge
+	(*ListRouteSettingsRequest)(nil),  // 69: firebreak.router.v1.ListRouteSettingsRequest
+	(*ListRouteSettingsResponse)(nil), // 70: firebreak.router.v1.ListRouteSettingsResponse
+	(*EdgeSettingsFile)(nil),          // 71: firebreak.router.v1.EdgeSettingsFile
+	(*GetRoutesRequest)(nil),          // 72: firebreak.router.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),         // 73: firebreak.router.v1.GetRoutesResponse
+	(*RouteQuery)(nil),                // 74: firebreak.router.v1.RouteQuery
+	(*RouteTable)(nil),                // 75: firebreak.router.v1.RouteTable
+	(*Route)(nil),                     // 76: firebreak.router.v1.Route
+	(*RefusedClaim)(nil),              // 77: firebreak.router.v1.RefusedClaim
+	(*ListNamesakesRequest)(nil),      // 78: firebreak.router.v1.ListNamesakesRequest
+	(*ListNamesakesResponse)(nil),     // 79: firebreak.router.v1.ListNamesakesResponse
+	(*Namesake)(nil),                  // 80: firebreak.router.v1.Namesake
+	nil,                               // 81: firebreak.router.v1.RegionList.RemovalsEntry
+	nil,                               // 82: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                               // 83: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),               // 84: firebreak.cluster.v1.Coverage
+	(*v11.Pool)(nil),                  // 85: firebreak.pool.v1.Pool
+	(*v1.Value)(nil),                  // 86: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                    // 87: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),                  // 88: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),               // 89: firebreak.cluster.v1.Instance
+	(*v12.Machine)(nil),               // 90: firebreak.region.v1.Machine
+	(*v12.MachineGone)(nil),           // 91: firebreak.region.v1.MachineGone
+	(*v13.RouteDecisions)(nil),        // 92: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),                  // 93: firebreak.cluster.v1.Point
+	(*v12.StatusResponse)(nil),        // 94: firebreak.region.v1.StatusResponse
+	(*v13.StatusResponse)(nil),        // 95: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),            // 96: firebreak.cluster.v1.Certificate
+	(*v12.MachineCount)(nil),          // 97: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	5,   // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
 	3,   // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	83,  // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	84,  // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
-	85,  // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	84,  // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	85,  // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
+	86,  // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,   // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,   // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	86,  // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	87,  // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,   // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	83,  // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	84,  // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,   // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
 	19,  // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	17,  // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	18,  // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
 	10,  // 14: firebreak.router.v1.WatchRequest.check:type_name -> firebreak.router.v1.CheckState
 	14,  // 15: firebreak.router.v1.WatchRequest.trial_answer:type_name -> firebreak.router.v1.TrialAnswer
-	74,  // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
-	5,   // 17: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	10,  // 18: firebreak.router.v1.WatchHello.check:type_name -> firebreak.router.v1.CheckState
-	11,  // 19: firebreak.router.v1.CheckState.withheld:type_name -> firebreak.router.v1.WithheldRow
-	12,  // 20: firebreak.router.v1.Trial.rows:type_name -> firebreak.router.v1.RowVersion
-	12,  // 21: firebreak.router.v1.TrialAnswer.survived:type_name -> firebreak.router.v1.RowVersion
-	87,  // 22: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	23,  // 23: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
-	24,  // 24: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	88,  // 25: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
-	21,  // 26: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
-	22,  // 27: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
-	20,  // 28: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
-	41,  // 29: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
-	5,   // 30: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	25,  // 31: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
-	89,  // 32: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	90,  // 33: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	30,  // 34: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	34,  // 35: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	36,  // 36: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	35,  // 37: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	31,  // 38: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	33,  // 39: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	32,  // 40: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	29,  // 41: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	28,  // 42: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	91,  // 43: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	73,  // 44: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	13,  // 45: firebreak.router.v1.WatchResponse.trial:type_name -> firebreak.router.v1.Trial
-	15,  // 46: firebreak.router.v1.WatchResponse.release:type_name -> firebreak.router.v1.Release
-	16,  // 47: firebreak.router.v1.WatchResponse.other_routers:type_name -> firebreak.router.v1.OtherRouters
-	92,  // 48: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	26,  // 49: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
-	41,  // 50: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	80,  // 51: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
-	89,  // 52: firebreak.router.v1.MachineHeld.state:type_name -> firebreak.region.v1.Machine
-	83,  // 53: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	83,  // 54: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	92,  // 55: firebreak.router.v1.RegionStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
-	81,  // 56: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	41,  // 57: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	83,  // 58: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	43,  // 59: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	42,  // 60: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
-	41,  // 61: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	19,  // 62: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	87,  // 63: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	46,  // 64: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	54,  // 65: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	55,  // 66: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	53,  // 67: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	55,  // 68: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
-	93,  // 69: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	94,  // 70: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	45,  // 71: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	19,  // 72: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	95,  // 73: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	82,  // 74: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	56,  // 75: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	55,  // 76: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	59,  // 77: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	60,  // 78: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	60,  // 79: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	60,  // 80: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	67,  // 81: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
-	70,  // 82: firebreak.router.v1.ListRouteSettingsResponse.files:type_name -> firebreak.router.v1.EdgeSettingsFile
-	73,  // 83: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	74,  // 84: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	75,  // 85: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	76,  // 86: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	75,  // 87: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	75,  // 88: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	79,  // 89: firebreak.router.v1.ListNamesakesResponse.namesakes:type_name -> firebreak.router.v1.Namesake
-	88,  // 90: firebreak.router.v1.Namesake.instance:type_name -> firebreak.cluster.v1.Instance
-	96,  // 91: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,   // 92: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,   // 93: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,   // 94: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	37,  // 95: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	39,  // 96: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	44,  // 97: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	51,  // 98: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	47,  // 99: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	49,  // 100: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	57,  // 101: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	61,  // 102: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	63,  // 103: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	71,  // 104: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	65,  // 105: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
-	68,  // 106: firebreak.router.v1.RouterService.ListRouteSettings:input_type -> firebreak.router.v1.ListRouteSettingsRequest
-	77,  // 107: firebreak.router.v1.RouterService.ListNamesakes:input_type -> firebreak.router.v1.ListNamesakesRequest
-	2,   // 108: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,   // 109: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	26,  // 110: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	38,  // 111: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	40,  // 112: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	45,  // 113: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	52,  // 114: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	48,  // 115: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	50,  // 116: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	58,  // 117: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	62,  // 118: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	64,  // 119: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	72,  // 120: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	66,  // 121: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
-	69,  // 122: firebreak.router.v1.RouterService.ListRouteSettings:output_type -> firebreak.router.v1.ListRouteSettingsResponse
-	78,  // 123: firebreak.router.v1.RouterService.ListNamesakes:output_type -> firebreak.router.v1.ListNamesakesResponse
-	108, // [108:124] is the sub-list for method output_type
-	92,  // [92:108] is the sub-list for method input_type
-	92,  // [92:92] is the sub-list for extension type_name
-	92,  // [92:92] is the sub-list for extension extendee
-	0,   // [0:92] is the sub-list for field type_name
+	75,  // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	20,  // 17: firebreak.router.v1.WatchRequest.request_counts:type_name -> firebreak.router.v1.RequestCounts
+	5,   // 18: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
+	10,  // 19: firebreak.router.v1.WatchHello.check:type_name -> firebreak.router.v1.CheckState
+	11,  // 20: firebreak.router.v1.CheckState.withheld:type_name -> firebreak.router.v1.WithheldRow
+	12,  // 21: firebreak.router.v1.Trial.rows:type_name -> firebreak.router.v1.RowVersion
+	12,  // 22: firebreak.router.v1.TrialAnswer.survived:type_name -> firebreak.router.v1.RowVersion
+	88,  // 23: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	24,  // 24: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	25,  // 25: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	89,  // 26: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	22,  // 27: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
+	23,  // 28: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
+	42,  // 29: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
+	21,  // 30: firebreak.router.v1.RequestCounts.counts:type_name -> firebreak.router.v1.RequestCount
+	5,   // 31: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	26,  // 32: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
+	90,  // 33: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	91,  // 34: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	31,  // 35: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	35,  // 36: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	37,  // 37: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	36,  // 38: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	32,  // 39: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	34,  // 40: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	33,  // 41: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	30,  // 42: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	29,  // 43: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	92,  // 44: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	74,  // 45: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	13,  // 46: firebreak.router.v1.WatchResponse.trial:type_name -> firebreak.router.v1.Trial
+	15,  // 47: firebreak.router.v1.WatchResponse.release:type_name -> firebreak.router.v1.Release
+	16,  // 48: firebreak.router.v1.WatchResponse.other_routers:type_name -> firebreak.router.v1.OtherRouters
+	93,  // 49: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	27,  // 50: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
+	42,  // 51: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	81,  // 52: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
+	90,  // 53: firebreak.router.v1.MachineHeld.state:type_name -> firebreak.region.v1.Machine
+	84,  // 54: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	84,  // 55: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	93,  // 56: firebreak.router.v1.RegionStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	82,  // 57: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	42,  // 58: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	84,  // 59: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	44,  // 60: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	43,  // 61: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
+	42,  // 62: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	19,  // 63: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	88,  // 64: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	47,  // 65: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	21,  // 66: firebreak.router.v1.StatusResponse.request_counts:type_name -> firebreak.router.v1.RequestCount
+	55,  // 67: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	56,  // 68: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	54,  // 69: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	56,  // 70: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
+	21,  // 71: firebreak.router.v1.FleetResponse.request_counts:type_name -> firebreak.router.v1.RequestCount
+	94,  // 72: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	95,  // 73: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	46,  // 74: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	19,  // 75: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	96,  // 76: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	83,  // 77: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	57,  // 78: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	56,  // 79: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	60,  // 80: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	61,  // 81: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	61,  // 82: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	61,  // 83: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	68,  // 84: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
+	71,  // 85: firebreak.router.v1.ListRouteSettingsResponse.files:type_name -> firebreak.router.v1.EdgeSettingsFile
+	74,  // 86: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	75,  // 87: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	76,  // 88: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	77,  // 89: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	76,  // 90: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	76,  // 91: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	80,  // 92: firebreak.router.v1.ListNamesakesResponse.namesakes:type_name -> firebreak.router.v1.Namesake
+	89,  // 93: firebreak.router.v1.Namesake.instance:type_name -> firebreak.cluster.v1.Instance
+	97,  // 94: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,   // 95: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,   // 96: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,   // 97: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	38,  // 98: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	40,  // 99: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	45,  // 100: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	52,  // 101: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	48,  // 102: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	50,  // 103: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	58,  // 104: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	62,  // 105: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	64,  // 106: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	72,  // 107: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	66,  // 108: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
+	69,  // 109: firebreak.router.v1.RouterService.ListRouteSettings:input_type -> firebreak.router.v1.ListRouteSettingsRequest
+	78,  // 110: firebreak.router.v1.RouterService.ListNamesakes:input_type -> firebreak.router.v1.ListNamesakesRequest
+	2,   // 111: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,   // 112: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	27,  // 113: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	39,  // 114: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	41,  // 115: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	46,  // 116: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	53,  // 117: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	49,  // 118: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	51,  // 119: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	59,  // 120: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	63,  // 121: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	65,  // 122: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	73,  // 123: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	67,  // 124: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
+	70,  // 125: firebreak.router.v1.RouterService.ListRouteSettings:output_type -> firebreak.router.v1.ListRouteSettingsResponse
+	79,  // 126: firebreak.router.v1.RouterService.ListNamesakes:output_type -> firebreak.router.v1.ListNamesakesResponse
+	111, // [111:127] is the sub-list for method output_type
+	95,  // [95:111] is the sub-list for method input_type
+	95,  // [95:95] is the sub-list for extension type_name
+	95,  // [95:95] is the sub-list for extension extendee
+	0,   // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -6807,8 +6920,9 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_Check)(nil),
 		(*WatchRequest_TrialAnswer)(nil),
 		(*WatchRequest_RouteTable)(nil),
+		(*WatchRequest_RequestCounts)(nil),
 	}
-	file_firebreak_router_v1_router_proto_msgTypes[25].OneofWrappers = []any{
+	file_firebreak_router_v1_router_proto_msgTypes[26].OneofWrappers = []any{
 		(*WatchResponse_Machine)(nil),
 		(*WatchResponse_Gone)(nil),
 		(*WatchResponse_Reset_)(nil),
@@ -6833,7 +6947,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   82,
+			NumMessages:   83,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,9 +1,11 @@
 // One app: what happened to it, where it runs, and why each machine gets traffic or not.
 import {appLink, count, covers, coverageWords, gaps, h, inOrder, machineLink, name, workerLink, plural, regionLink, span, state, table, word} from './dom.js';
-import {shellWord} from './alarms.js';
+import {alarms, shellWord} from './alarms.js';
 import {follow, get} from './api.js';
 import {watchHistory} from './apphistory.js';
+import {watchFleet} from './fleet.js';
 import {watchPool} from './pool.js';
+import {requestsOf, warningsOf} from './requests.js';
 import {watchRoutes} from './routes.js';
 
 const maxRows = 200;
@@ -34,14 +36,18 @@ export function app(place) {
     const all = known.flatMap(([, r]) => [...r.machines.values()]), served = all.filter(m => m.routable).length;
     const coverage = Object.fromEntries([...regions].filter(([, r]) => r.coverage).map(([n, r]) => [n, r.coverage]));
     const complete = synced && Object.values(coverage).every(covers);
+    const warnings = warningsOf(at), failing = warnings.filter(t => t.cause === 'requests-fail').map(t => t.region);
     place.show(at,
       h('h1', {}, 'App ', name(at)),
       h('p', {class: 'lead', role: 'status'}, !synced ? 'Querying the regions …'
         : all.length === 0 ? (complete ? 'This app has no machines.' : 'No machines found in the regions that answered.')
         : [plural(all.length, 'machine'), ' in ', plural(known.filter(([, r]) => r.machines.size).length, 'region'), '. ',
-          served === all.length ? 'All of them can take traffic.' : `${count(served)} can take traffic, ${count(all.length - served)} cannot.`]),
+          failing.length > 0 ? h('strong', {}, `Its requests fail in ${failing.join(', ')}.`)
+          : served === all.length ? 'All of them can take traffic.' : `${count(served)} can take traffic, ${count(all.length - served)} cannot.`]),
       synced && gaps(coverage, complete),
       near?.length > 0 && all.length === 0 && h('p', {}, 'Similar names: ', near.map((n, i) => [i > 0 && ', ', appLink(n)]), '.'),
+      alarms(warnings),
+      requestsOf(at),
       past(),
       routes(),
       all.length > 0 && pool(),
@@ -51,6 +57,7 @@ export function app(place) {
     cancelAnimationFrame(drawing);
     drawing = requestAnimationFrame(() => refused || place.signal.aborted || draw());
   };
+  watchFleet({signal: place.signal, heard() {}, lost() {}, fail() {}}, drawSoon); // the app's own stream reports a lost router
   const past = watchHistory(place, at, drawSoon);
   const pool = watchPool(place, at, () => synced && draw());
   const routes = watchRoutes(place, at, () => synced && draw());

@@ -49,6 +49,7 @@ const sentence = text => text[0].toUpperCase() + text.slice(1);
 // The changes that have a beginning and an end. The topic is the same for both.
 const lasting = {
   alarm: c => ({topic: c.title, text: `${c.title}. ${c.text}`, severity: c.severity, label: `${severityWord(c.severity)} alarm`, brief: c.title}),
+  warning: c => ({...lasting.alarm(c), label: 'warning'}),
   spill: c => ({topic: `Spill out of ${c.region}`, text: `${sentence(c.text)} ${c.region}`, severity: 'notice', label: 'spill'}),
   canary: c => ({topic: `Wait for a canary in ${c.region}`, text: sentence(c.text), severity: 'warning', label: 'canary'}),
   region: c => ({topic: `Region ${c.region} is not covered`, text: `Region ${c.region} ${c.text}`, severity: 'warning', label: 'region'}),

@@ -1,8 +1,8 @@
 // The history of an app: its healthy machines in each region over time, and what happened to it.
-import {appLink, covers, coverageWords, h, inOrder, minute, name, plural, regionLink} from './dom.js';
+import {appLink, covers, coverageWords, h, inOrder, minute, name, plural, rate, regionLink} from './dom.js';
 import {poll} from './api.js';
 import {appEvents, healthyOfAll, runsOf} from './appevents.js';
-import {eventRows, xOf} from './chart.js';
+import {curve, eventRows, xOf} from './chart.js';
 import {Timeline} from './timeline.js';
 
 const hour = 3600e3;
@@ -62,13 +62,13 @@ const subject = {
     return [
       ...events('Problems', ofType('alarm').map(e => e.brief && !e.members ? {...e, text: e.brief} : e)),
       ...events('Changes', ofType('action')),
-      ...answer.regions.map(r => {
+      ...answer.regions.flatMap(r => {
         const p = r.periods.findLast(p => includes(p, at));
         const figure = p ? healthyOfAll(p) : r.gaps.some(gap => includes(gap, at)) ? 'unknown' : '–';
-        return {
+        return [{
           label: h('p', {}, 'Healthy in ', name(r.region), h('strong', {class: p?.failed > 0 && 'slow'}, figure)),
           drawing: healthCurve(axis, r), words: `healthy in ${r.region}: ${figure}`,
-        };
+        }, ...requestTracks(axis, r, answer.request_step_ms, at)];
       }),
     ];
   },
@@ -86,6 +86,19 @@ const subject = {
 };
 
 const includes = (interval, at) => interval.from_unix_ms <= at && at <= interval.to_unix_ms;
+
+// requestTracks returns the curves of a region's requests and errors, if it had any requests.
+function requestTracks(axis, {region, requests: points}, step, at) {
+  if (!points) return [];
+  const point = points.findLast(p => p.at_unix_ms <= at && at - p.at_unix_ms <= 2 * step);
+  return [['Requests/s', 'requests_per_second'], ['Errors/s', 'errors_per_second']].map(([title, key]) => {
+    const figure = point ? rate(point[key]) : '–';
+    return {
+      label: h('p', {}, `${title} in `, name(region), h('strong', {}, figure)),
+      drawing: curve(axis, {points, step}, key, rate), words: `${title} in ${region}: ${figure}`,
+    };
+  });
+}
 
 // regionNote says in words what the history of a region lacks.
 function regionNote({region, gaps, thinned_until_unix_ms: thinned}, from, to) {
@@ -119,16 +132,16 @@ function healthCurve(axis, {periods, gaps}) {
 }
 
 // watchAlarmedApps is for the overview. The function that it returns takes the time now, and links
-// the apps that had an alarm in the last day.
+// the apps that had an alarm or a warning in the last day.
 export function watchAlarmedApps(place, draw) {
   let changes = [];
-  poll('api/v1/changes?app=*&what=alarm&limit=200', place.signal, 3 * reloadEvery, list => {
+  poll('api/v1/changes?app=*&what=alarm,warning&limit=200', place.signal, 3 * reloadEvery, list => {
     changes = list.changes.filter(c => c.app).reverse();
     draw();
   }, () => {});
   return now => {
     const apps = [...new Set(changes.filter(c => c.at_unix_ms > now - 24 * hour).map(c => c.app))];
-    return apps.length > 0 && h('p', {'data-key': 'alarmed'}, 'Apps with alarms in the last 24 hours: ',
+    return apps.length > 0 && h('p', {'data-key': 'alarmed'}, 'Apps with alarms or warnings in the last 24 hours: ',
       apps.slice(0, mostNamed).sort(inOrder).map((app, i) => [i > 0 && ', ', appLink(app)]), apps.length > mostNamed && ' and more', '.');
   };
 }

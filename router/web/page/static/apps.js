@@ -10,6 +10,7 @@ const routesEvery = 60e3; // the router asks the edges for all their routes
 const statuses = {
   down: ['down', 'down', 'No machine is healthy'],
   unreachable: ['down', 'unreachable', 'None of its regions answers'],
+  requests_fail: ['down', 'requests fail', 'Its errors have risen sharply in a region'],
   short: ['down', 'short', 'Fewer than half of its machines in a region are healthy'],
   degraded: ['doubt', 'degraded', 'A machine fails its checks or has lost its host'],
   unknown: ['doubt', 'unknown', 'One of its regions was not counted'],

@@ -9,7 +9,7 @@ const mostChanges = 10000; // that the router gives at once
 
 export class History {
   // The kinds of changes that become events.
-  static kinds = ['alarm', 'action', 'router'];
+  static kinds = ['alarm', 'warning', 'action', 'router'];
 
   hours = 24;
   #loaded = null; // the last answers of the router
@@ -86,15 +86,16 @@ function eventOf(c) {
   return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms, text: 'This router was down'} : [];
 }
 
-// alarmEvents returns an event for each time that an alarm had one severity. Its end is
+// alarmEvents returns an event for each warning, and for each time that an alarm had one severity. Its end is
 // "open", "over", or the next severity. The fleet has the alarms whose start is not among the changes.
 function alarmEvents(changes, now) {
   const events = [], open = new Map();
   const begin = (t, from) => {
-    events.push({key: `${t.id} ${from} ${t.severity}`, type: 'alarm', from, to: now, end: 'open', severity: t.severity, text: t.title, topic: t.title?.split(':')[0]});
+    const label = t.what === 'warning' ? 'warning' : undefined;
+    events.push({key: `${t.id} ${from} ${t.severity}`, type: 'alarm', from, to: now, end: 'open', severity: t.severity, label, text: t.title, topic: t.title?.split(':')[0]});
     open.set(t.id, events.at(-1));
   };
-  for (const c of changes.filter(c => c.what === 'alarm')) {
+  for (const c of changes.filter(c => c.what === 'alarm' || c.what === 'warning')) {
     const before = open.get(c.id);
     if (!before) begin(c, c.since_unix_ms);
     else if (before.severity === c.severity) before.text = c.title;
@@ -108,6 +109,7 @@ function alarmEvents(changes, now) {
     }
   }
   for (const t of fleet.alarms) if (!open.has(t.id)) begin(t, t.since_unix_ms || now);
+  for (const t of fleet.head.warnings ?? []) if (!open.has(t.id)) begin({...t, what: 'warning'}, t.since_unix_ms || now);
   return events;
 }
 

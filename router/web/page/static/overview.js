@@ -45,7 +45,7 @@ function contentWidth() {
 }
 
 // headline is the sentence that 'firebreak status' prints first too. first is the alarm or warning that it names.
-// Without one, it adds when the last alarm ended.
+// Without one, it adds when the last alarm or warning ended.
 function headline(first, events) {
   const plot = first && fleet.picture.regions.find(p => p.causes[0]?.id === first.id);
   const tone = !first ? 'green' : plot && toneOf(plot) === 'red' ? 'red' : tones[first.level];
@@ -53,7 +53,7 @@ function headline(first, events) {
   return h('div', {class: 'headline', 'data-key': 'headline'},
     h('svg', {viewBox: '-12 -12 24 24', 'aria-hidden': 'true'}, icon(0, 0, first?.level ?? 'ok', 20, tone)),
     h('h1', {'aria-live': 'polite', class: fleet.head.headline.length > 70 && 'long'}, name(fleet.head.headline)),
-    last && h('p', {class: 'quiet'}, `The last alarm cleared at ${minute(last.to)} UTC.`));
+    last && h('p', {class: 'quiet'}, `The last ${last.label ?? 'alarm'} cleared at ${minute(last.to)} UTC.`));
 }
 
 // center is what lies between the regions.

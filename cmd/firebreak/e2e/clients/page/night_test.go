@@ -139,7 +139,7 @@ func TestAnOperatorFindsWhichRegionFailedLastNightWhenAndWhy(t *testing.T) {
 	b.look(1240, 900, "light")
 	for _, clicks := range [][]string{{"nav a[href=apps]", "table a[href='app/web']"}, {"[data-key=alarmed] a"}} {
 		b.open("http://" + r.Addresses().HTTP)
-		b.shows("Apps with alarms in the last 24 hours: web.")
+		b.shows("Apps with alarms or warnings in the last 24 hours: web.")
 		for _, link := range clicks {
 			b.until(link, fmt.Sprintf("document.querySelector(%s) !== null", quote(link)))
 			b.click(link)

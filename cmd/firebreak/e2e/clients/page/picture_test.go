@@ -65,7 +65,7 @@ func (s scene) fails(region string) {
 		s.Regions[i].Requests = &overview.Requests{Sent: 900, WindowMS: 10_000}
 	}
 	s.region(region).Requests.Failed = 900
-	args := alarm.Args{"region": region, "app": "web", "sent": "900", "failed": "900", "window": "10s"}
+	args := alarm.Args{"region": region, "app": "web", "failed": "900 of 900"}
 	s.Warnings = append(s.Warnings, about(alarm.RequestsFail, "region "+region, args))
 }
 
