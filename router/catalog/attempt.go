@@ -27,6 +27,9 @@ type attempt struct {
 	reused  bool // it was sent on a connection from the pool
 }
 
+// wasStale reports whether a failed attempt may only have met a pooled connection that its machine had closed.
+func (a attempt) wasStale() bool { return a.reused && !tooSlow(a.err) && !hostIsSilent(a.err) }
+
 // try sends a request to one machine, at the first of its addresses that can be reached. With
 // fresh, it uses a new connection.
 func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target, fresh bool) (a attempt) {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/catalog/internal/tally"
 )
 
 // Holding returns a Client with the given apps that is current and has no router.
 func Holding(apps map[string]*core.App) *Client {
 	c := &Client{table: newTable(), wanted: newWanted()}
+	c.counts = tally.New(c.candidates)
 	c.changed.Store(new(make(chan struct{})))
 	c.table.replace(apps, nil)
 	return c
@@ -22,6 +24,12 @@ func (c *Client) Show(apps map[string]*core.App) {
 	c.table.replace(apps, nil)
 	c.notify()
 }
+
+// Totals returns the counts of each release.
+func (c *Client) Totals() []tally.Total { return c.counts.Totals() }
+
+// NotCounting returns what the catalog tells a deploy about its counts.
+func (c *Client) NotCounting() string { return c.notCounting() }
 
 // OnProbe calls observe before each probe, from several goroutines. A listener cannot count probes, because
 // they end before the handshake does. Call it before Run.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
@@ -34,6 +35,7 @@ func (t *Transport) sendByRoute(req *http.Request, body *sharedBody) (*http.Resp
 		return nil, err
 	}
 	if r.Vacant() {
+		t.counterOf(r.App, req).try(netip.AddrPort{}, true)
 		return nil, fmt.Errorf("app %q: %w: none has the route %v", r.App, ErrUnavailable, r.Pattern)
 	}
 	return t.sendTo(r.App, route.SelectorOf(r), req, body)

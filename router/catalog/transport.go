@@ -61,6 +61,9 @@ var ErrAsleep = fmt.Errorf("%w: its machines are asleep", ErrUnavailable)
 // your own CAs, set TLSClientConfig of Base, which is an *http.Transport by default. If a
 // machine does not finish the handshake within 9 seconds, the next one is tried.
 //
+// It passes each try to Client.Count, when the try fails or the head of its answer arrives. It leaves out a
+// try that is repeated because its pooled connection was closed, and a request whose context had ended before.
+//
 // Fields must not be changed after the first request. Otherwise a Transport is safe for
 // concurrent use.
 type Transport struct {
@@ -87,6 +90,7 @@ type Transport struct {
 
 // Transport returns a Transport for the watched apps.
 func (c *Client) Transport() *Transport {
+	c.Count("", netip.AddrPort{}, 0, 0) // the proxy counts, even before its first request
 	return &Transport{App: appOf, Service: "http", Base: newBase(), catalog: c, avoided: map[netip.AddrPort]time.Time{}}
 }
 
@@ -135,12 +139,14 @@ func (t *Transport) sendTo(app string, service endpoint.Selector, req *http.Requ
 	if t.Tag != nil {
 		service.Tag = t.Tag(req)
 	}
+	count := t.counterOf(app, req)
 	changed := t.catalog.Changed()
 	first, drawn := t.drawFirst(app, service)
 	machines := []endpoint.Target{first}
 	var err error
 	if !drawn {
 		if machines, err = t.machines(req.Context(), app, service); err != nil {
+			count.noMachine(err)
 			return nil, fmt.Errorf("app %q: %w", app, err)
 		}
 	}
@@ -152,6 +158,7 @@ func (t *Transport) sendTo(app string, service endpoint.Selector, req *http.Requ
 		machines = machines[1:]
 		a := t.try(req, body, m, arrivals > 0)
 		if a.err == nil {
+			count.try(m.Addr, a.resp.StatusCode >= http.StatusInternalServerError)
 			if unanswered.IsValid() && unanswered != m.Addr { // the fault was that machine's, not the request's
 				t.avoid(unanswered, false)
 			}
@@ -164,7 +171,12 @@ func (t *Transport) sendTo(app string, service endpoint.Selector, req *http.Requ
 				unanswered = m.Addr
 			}
 		}
-		if req.Context().Err() != nil || a.arrived && (!repeatable(req) || arrivals == maxArrivals) {
+		mayArriveAgain := repeatable(req) && arrivals < maxArrivals
+		final := req.Context().Err() != nil || a.arrived && !mayArriveAgain
+		if final || !a.wasStale() || time.Since(begun) > retryTime {
+			count.try(m.Addr, true)
+		}
+		if final {
 			return nil, fmt.Errorf("app %q: %w", app, err)
 		}
 		if drawn { // only a retry needs the other machines

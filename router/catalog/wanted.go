@@ -185,6 +185,14 @@ func (w *wanted) has(app string) bool {
 	return w.apps[app] != nil
 }
 
+// isListed reports whether Watch has added an app. Get and Hold may have their names from visitors.
+func (w *wanted) isListed(app string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	it := w.apps[app]
+	return it != nil && it.watched
+}
+
 // all returns the apps in no order.
 func (w *wanted) all() []string {
 	w.mu.Lock()
