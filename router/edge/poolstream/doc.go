@@ -1,5 +1,5 @@
 // Package poolstream serves firebreak.pool.v1.PoolService: the pools and routes of a catalog, for a
-// proxy in any language. pool.proto describes the call. Packages endpoint and route decide what it says.
+// proxy in any language. pool.proto describes the calls. Packages endpoint and route decide what it says.
 //
 // It guarantees:
 //
@@ -7,6 +7,8 @@
 //   - The proxy is told to drop its routes only once the edge has stopped waiting for regions.
 //   - An update has only what has changed. A route and its pool arrive in the same update.
 //   - Nothing is queued. A slow client gets the latest state when it reads again, and delays no other.
+//
+// A proxy may report its requests by ReportCounts. That is a call of its own, so that an invalid report ends no stream.
 //
 // # As a canary
 //

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -38,8 +40,10 @@ type Server struct {
 	// Set by New, then constant.
 	cfg     Config
 	metrics *metrics
+	count   func(app string, at netip.AddrPort, requests, errors uint64)
 
-	crash atomic.Pointer[error] // see TakeCrash
+	crash      atomic.Pointer[error]     // see TakeCrash
+	reportedAt atomic.Pointer[time.Time] // of the last valid call of ReportCounts
 
 	mu      sync.Mutex // guards clients
 	clients map[*client]struct{}
@@ -48,7 +52,7 @@ type Server struct {
 // New returns a Server, which works once it is registered.
 func New(cfg Config) *Server {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Server{cfg: cfg, metrics: newMetrics(cfg.Metrics), clients: map[*client]struct{}{}}
+	return &Server{cfg: cfg, metrics: newMetrics(cfg.Metrics), count: cfg.Catalog.Count, clients: map[*client]struct{}{}}
 }
 
 // Register adds the service to a gRPC server. A Server may have several.

@@ -832,6 +832,157 @@ func (x *Answer) GetFailure() string {
 	return ""
 }
 
+// ReportCountsRequest has the tries that have ended since the last call. If one Count is invalid, the call
+// fails with INVALID_ARGUMENT, and none counts.
+type ReportCountsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Counts        []*Count               `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"` // at most 10,000
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportCountsRequest) Reset() {
+	*x = ReportCountsRequest{}
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportCountsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportCountsRequest) ProtoMessage() {}
+
+func (x *ReportCountsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportCountsRequest.ProtoReflect.Descriptor instead.
+func (*ReportCountsRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReportCountsRequest) GetCounts() []*Count {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+type ReportCountsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportCountsResponse) Reset() {
+	*x = ReportCountsResponse{}
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportCountsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportCountsResponse) ProtoMessage() {}
+
+func (x *ReportCountsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportCountsResponse.ProtoReflect.Descriptor instead.
+func (*ReportCountsResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{11}
+}
+
+// Count is the tries at one endpoint. A request that is sent to two endpoints counts at both.
+type Count struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`         // as in the Pool; the edge ignores an app that it does not know
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // as in the Endpoint; empty for requests that found no endpoint to try
+	Requests      uint32                 `protobuf:"varint,3,opt,name=requests,proto3" json:"requests,omitempty"`
+	Errors        uint32                 `protobuf:"varint,4,opt,name=errors,proto3" json:"errors,omitempty"` // those among the requests that got a status of 500 or above, failed, or were given up by their client
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Count) Reset() {
+	*x = Count{}
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Count) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Count) ProtoMessage() {}
+
+func (x *Count) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Count.ProtoReflect.Descriptor instead.
+func (*Count) Descriptor() ([]byte, []int) {
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Count) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *Count) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Count) GetRequests() uint32 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Count) GetErrors() uint32 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
 var File_firebreak_pool_v1_pool_proto protoreflect.FileDescriptor
 
 const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
@@ -897,10 +1048,19 @@ const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
 	"\x05pools\x18\x02 \x03(\tR\x05pools\"8\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05check\x18\x01 \x01(\x04R\x05check\x12\x18\n" +
-	"\afailure\x18\x02 \x01(\tR\afailure2l\n" +
+	"\afailure\x18\x02 \x01(\tR\afailure\"G\n" +
+	"\x13ReportCountsRequest\x120\n" +
+	"\x06counts\x18\x01 \x03(\v2\x18.firebreak.pool.v1.CountR\x06counts\"\x16\n" +
+	"\x14ReportCountsResponse\"g\n" +
+	"\x05Count\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
+	"\brequests\x18\x03 \x01(\rR\brequests\x12\x16\n" +
+	"\x06errors\x18\x04 \x01(\rR\x06errors2\xcd\x01\n" +
 	"\vPoolService\x12]\n" +
 	"\n" +
-	"WatchPools\x12$.firebreak.pool.v1.WatchPoolsRequest\x1a%.firebreak.pool.v1.WatchPoolsResponse(\x010\x01B\xcb\x01\n" +
+	"WatchPools\x12$.firebreak.pool.v1.WatchPoolsRequest\x1a%.firebreak.pool.v1.WatchPoolsResponse(\x010\x01\x12_\n" +
+	"\fReportCounts\x12&.firebreak.pool.v1.ReportCountsRequest\x1a'.firebreak.pool.v1.ReportCountsResponseB\xcb\x01\n" +
 	"\x15com.firebreak.pool.v1B\tPoolProtoP\x01ZAgithub.com/firebreak-dev/firebreak/proto/firebreak/pool/v1;poolv1\xa2\x02\x03FPX\xaa\x02\x11Firebreak.Pool.V1\xca\x02\x11Firebreak\\Pool\\V1\xe2\x02\x1dFirebreak\\Pool\\V1\\GPBMetadata\xea\x02\x13Firebreak::Pool::V1b\x06proto3"
 
 var (
@@ -915,18 +1075,21 @@ func file_firebreak_pool_v1_pool_proto_rawDescGZIP() []byte {
 	return file_firebreak_pool_v1_pool_proto_rawDescData
 }
 
-var file_firebreak_pool_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_firebreak_pool_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_firebreak_pool_v1_pool_proto_goTypes = []any{
-	(*WatchPoolsRequest)(nil),  // 0: firebreak.pool.v1.WatchPoolsRequest
-	(*WatchPoolsResponse)(nil), // 1: firebreak.pool.v1.WatchPoolsResponse
-	(*Refusal)(nil),            // 2: firebreak.pool.v1.Refusal
-	(*Pool)(nil),               // 3: firebreak.pool.v1.Pool
-	(*Region)(nil),             // 4: firebreak.pool.v1.Region
-	(*Endpoint)(nil),           // 5: firebreak.pool.v1.Endpoint
-	(*Routes)(nil),             // 6: firebreak.pool.v1.Routes
-	(*Route)(nil),              // 7: firebreak.pool.v1.Route
-	(*Check)(nil),              // 8: firebreak.pool.v1.Check
-	(*Answer)(nil),             // 9: firebreak.pool.v1.Answer
+	(*WatchPoolsRequest)(nil),    // 0: firebreak.pool.v1.WatchPoolsRequest
+	(*WatchPoolsResponse)(nil),   // 1: firebreak.pool.v1.WatchPoolsResponse
+	(*Refusal)(nil),              // 2: firebreak.pool.v1.Refusal
+	(*Pool)(nil),                 // 3: firebreak.pool.v1.Pool
+	(*Region)(nil),               // 4: firebreak.pool.v1.Region
+	(*Endpoint)(nil),             // 5: firebreak.pool.v1.Endpoint
+	(*Routes)(nil),               // 6: firebreak.pool.v1.Routes
+	(*Route)(nil),                // 7: firebreak.pool.v1.Route
+	(*Check)(nil),                // 8: firebreak.pool.v1.Check
+	(*Answer)(nil),               // 9: firebreak.pool.v1.Answer
+	(*ReportCountsRequest)(nil),  // 10: firebreak.pool.v1.ReportCountsRequest
+	(*ReportCountsResponse)(nil), // 11: firebreak.pool.v1.ReportCountsResponse
+	(*Count)(nil),                // 12: firebreak.pool.v1.Count
 }
 var file_firebreak_pool_v1_pool_proto_depIdxs = []int32{
 	9,  // 0: firebreak.pool.v1.WatchPoolsRequest.answer:type_name -> firebreak.pool.v1.Answer
@@ -939,13 +1102,16 @@ var file_firebreak_pool_v1_pool_proto_depIdxs = []int32{
 	5,  // 7: firebreak.pool.v1.Pool.asleep:type_name -> firebreak.pool.v1.Endpoint
 	7,  // 8: firebreak.pool.v1.Routes.removed:type_name -> firebreak.pool.v1.Route
 	7,  // 9: firebreak.pool.v1.Routes.routes:type_name -> firebreak.pool.v1.Route
-	0,  // 10: firebreak.pool.v1.PoolService.WatchPools:input_type -> firebreak.pool.v1.WatchPoolsRequest
-	1,  // 11: firebreak.pool.v1.PoolService.WatchPools:output_type -> firebreak.pool.v1.WatchPoolsResponse
-	11, // [11:12] is the sub-list for method output_type
-	10, // [10:11] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	12, // 10: firebreak.pool.v1.ReportCountsRequest.counts:type_name -> firebreak.pool.v1.Count
+	0,  // 11: firebreak.pool.v1.PoolService.WatchPools:input_type -> firebreak.pool.v1.WatchPoolsRequest
+	10, // 12: firebreak.pool.v1.PoolService.ReportCounts:input_type -> firebreak.pool.v1.ReportCountsRequest
+	1,  // 13: firebreak.pool.v1.PoolService.WatchPools:output_type -> firebreak.pool.v1.WatchPoolsResponse
+	11, // 14: firebreak.pool.v1.PoolService.ReportCounts:output_type -> firebreak.pool.v1.ReportCountsResponse
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_pool_v1_pool_proto_init() }
@@ -959,7 +1125,7 @@ func file_firebreak_pool_v1_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_pool_v1_pool_proto_rawDesc), len(file_firebreak_pool_v1_pool_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

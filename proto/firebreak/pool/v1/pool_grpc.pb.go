@@ -25,7 +25,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	PoolService_WatchPools_FullMethodName = "/firebreak.pool.v1.PoolService/WatchPools"
+	PoolService_WatchPools_FullMethodName   = "/firebreak.pool.v1.PoolService/WatchPools"
+	PoolService_ReportCounts_FullMethodName = "/firebreak.pool.v1.PoolService/ReportCounts"
 )
 
 // PoolServiceClient is the client API for PoolService service.
@@ -39,6 +40,12 @@ type PoolServiceClient interface {
 	// If the stream ends, keep using what you have, and call again after about a second. Name all your pools
 	// again: the edge remembers nothing. Keep each old pool until the new stream replaces it.
 	WatchPools(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchPoolsRequest, WatchPoolsResponse], error)
+	// ReportCounts tells the edge how many requests each endpoint has got, and how many have failed. The call is
+	// optional. `firebreak status` shows the counts, and `firebreak deploy` judges a release by them.
+	//
+	// Call it about once a second, also without counts. After 10 s without a call, the edge says that its proxy
+	// does not count. Let no request wait for the call. If it fails, drop its counts.
+	ReportCounts(ctx context.Context, in *ReportCountsRequest, opts ...grpc.CallOption) (*ReportCountsResponse, error)
 }
 
 type poolServiceClient struct {
@@ -62,6 +69,16 @@ func (c *poolServiceClient) WatchPools(ctx context.Context, opts ...grpc.CallOpt
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type PoolService_WatchPoolsClient = grpc.BidiStreamingClient[WatchPoolsRequest, WatchPoolsResponse]
 
+func (c *poolServiceClient) ReportCounts(ctx context.Context, in *ReportCountsRequest, opts ...grpc.CallOption) (*ReportCountsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportCountsResponse)
+	err := c.cc.Invoke(ctx, PoolService_ReportCounts_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PoolServiceServer is the server API for PoolService service.
 // All implementations must embed UnimplementedPoolServiceServer
 // for forward compatibility.
@@ -73,6 +90,12 @@ type PoolServiceServer interface {
 	// If the stream ends, keep using what you have, and call again after about a second. Name all your pools
 	// again: the edge remembers nothing. Keep each old pool until the new stream replaces it.
 	WatchPools(grpc.BidiStreamingServer[WatchPoolsRequest, WatchPoolsResponse]) error
+	// ReportCounts tells the edge how many requests each endpoint has got, and how many have failed. The call is
+	// optional. `firebreak status` shows the counts, and `firebreak deploy` judges a release by them.
+	//
+	// Call it about once a second, also without counts. After 10 s without a call, the edge says that its proxy
+	// does not count. Let no request wait for the call. If it fails, drop its counts.
+	ReportCounts(context.Context, *ReportCountsRequest) (*ReportCountsResponse, error)
 	mustEmbedUnimplementedPoolServiceServer()
 }
 
@@ -85,6 +108,9 @@ type UnimplementedPoolServiceServer struct{}
 
 func (UnimplementedPoolServiceServer) WatchPools(grpc.BidiStreamingServer[WatchPoolsRequest, WatchPoolsResponse]) error {
 	return status.Error(codes.Unimplemented, "method WatchPools not implemented")
+}
+func (UnimplementedPoolServiceServer) ReportCounts(context.Context, *ReportCountsRequest) (*ReportCountsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportCounts not implemented")
 }
 func (UnimplementedPoolServiceServer) mustEmbedUnimplementedPoolServiceServer() {}
 func (UnimplementedPoolServiceServer) testEmbeddedByValue()                     {}
@@ -114,13 +140,36 @@ func _PoolService_WatchPools_Handler(srv interface{}, stream grpc.ServerStream) 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type PoolService_WatchPoolsServer = grpc.BidiStreamingServer[WatchPoolsRequest, WatchPoolsResponse]
 
+func _PoolService_ReportCounts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportCountsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PoolServiceServer).ReportCounts(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PoolService_ReportCounts_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PoolServiceServer).ReportCounts(ctx, req.(*ReportCountsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PoolService_ServiceDesc is the grpc.ServiceDesc for PoolService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var PoolService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "firebreak.pool.v1.PoolService",
 	HandlerType: (*PoolServiceServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ReportCounts",
+			Handler:    _PoolService_ReportCounts_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "WatchPools",
