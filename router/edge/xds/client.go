@@ -45,6 +45,8 @@ type client struct {
 	standardType string
 	trusted      bool // it has called the socket for Envoy, so it gets the settings of routes
 
+	isLibrary atomic.Bool // it is a gRPC library, not a proxy
+
 	alarms atomic.Pointer[alarm.Findings]
 	done   progress.Mark        // how far it has replied to the changes of the catalog
 	silent atomic.Bool          // Alive has waited in vain, and no reply has come since
@@ -52,7 +54,6 @@ type client struct {
 
 	// Owned by run.
 	name          string // the id of its node
-	grpc          bool   // it is a gRPC library, not a proxy
 	checks        bool   // it counts among Config.Checkers
 	subscriptions map[string]*subscription
 	routes        *rollout         // nil unless it gets routes
@@ -142,10 +143,11 @@ func (c *client) markChanges(since catalog.Cursor) catalog.Cursor {
 
 func (c *client) handle(req *discoveryv3.DiscoveryRequest) error {
 	if node := req.GetNode(); node != nil && len(c.subscriptions) == 0 {
-		c.name, c.grpc = shorten(node.GetId()), strings.HasPrefix(strings.ToLower(node.GetUserAgentName()), "grpc")
+		c.name = shorten(node.GetId())
+		c.isLibrary.Store(strings.HasPrefix(strings.ToLower(node.GetUserAgentName()), "grpc"))
 	}
 	url := cmp.Or(req.GetTypeUrl(), c.standardType)
-	if c.routes == nil && c.server.directories != nil && !c.grpc && (url == clusterType || url == routeType) {
+	if c.routes == nil && c.server.directories != nil && !c.isLibrary.Load() && (url == clusterType || url == routeType) {
 		c.routes = newRollout(c)
 	}
 	if url == routeType && c.routes != nil && c.routes.handle(req) {

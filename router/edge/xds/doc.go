@@ -49,6 +49,12 @@
 // Settings may hold secrets, so they go only to clients of the unix socket beside Config.ListenersFile. For
 // any other client, a route with settings answers 503.
 //
+// # Counts
+//
+// The server also offers Envoy's access log service, for the upstream_log of the examples envoy and envoy-routes.
+// It passes each try to catalog.Client.Count, and stores no entry. Envoy's load reports would cost less, but
+// they cannot tell a request that its client gave up from one that still streams.
+//
 // # As a canary
 //
 // An edge's check ends after every client has replied, or after 2 s. It reports a failure

@@ -43,7 +43,7 @@ func (c *client) endpoints(name string, backends []endpoint.Target) *endpointv3.
 			priority++
 		}
 		at := locality{priority: priority, region: b.Region}
-		if c.grpc && b.Weight > 1 {
+		if c.isLibrary.Load() && b.Weight > 1 {
 			at.subZone = "weight-" + strconv.Itoa(int(b.Weight))
 		}
 		group := groups[at]

@@ -35,7 +35,7 @@ func (c *client) pool(name string, view catalog.View) (targets []endpoint.Target
 	selector := c.selector(name)
 	locality := c.server.cfg.Catalog.Locality()
 	targets = endpoint.Select(view.Candidates, selector, locality)
-	if c.grpc || len(targets) == 0 {
+	if c.isLibrary.Load() || len(targets) == 0 {
 		return targets, endpoint.HTTP1
 	}
 	if protocol, sole := backend.SoleProtocol(view.Candidates, selector, speaks); sole {

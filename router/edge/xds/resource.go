@@ -82,7 +82,7 @@ func (c *client) resources(sub *subscription, app string) map[string]proto.Messa
 // selector returns the service and the tag of a resource.
 func (c *client) selector(name string) endpoint.Selector {
 	_, tag, service := backend.SplitName(name)
-	if c.grpc {
+	if c.isLibrary.Load() {
 		return endpoint.Named(service, endpoint.GRPC).Tagged(tag)
 	}
 	return endpoint.Named(service, endpoint.HTTP).Tagged(tag)
@@ -112,7 +112,7 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 		}},
 		CircuitBreakers: c.server.cfg.Limits.circuitBreakers(),
 	}
-	if c.grpc {
+	if c.isLibrary.Load() {
 		return out
 	}
 	// The machines of a silent region stay in the list. Envoy avoids a machine after one

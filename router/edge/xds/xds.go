@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	logservice "github.com/envoyproxy/go-control-plane/envoy/service/accesslog/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
 	"github.com/prometheus/client_golang/prometheus"
@@ -73,6 +74,10 @@ type Server struct {
 	socket      string // path of the one for Envoy
 	metrics     *metrics
 	directories *directories // nil if it serves no routes
+	rpc         *grpc.Server
+	also        counter // nil unless Config.Also registers one
+
+	tries tryLog
 
 	socketUsed atomic.Bool // Envoy has called its socket
 
@@ -91,7 +96,23 @@ func Open(cfg Config) (*Server, error) {
 	if cfg.Proxy.Kind == "envoy" {
 		s.directories = readDirectories(cfg.Proxy, cfg.CertificateCopies, cfg.Gate)
 	}
+	s.tries.count = cfg.Catalog.Count
+	s.registerServices()
 	return s, nil
+}
+
+func (s *Server) registerServices() {
+	s.rpc = grpc.NewServer(
+		grpc.WaitForHandlers(true),
+		rpc.BoundedRequests(),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+	)
+	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s.rpc, service{Server: s})
+	endpointservice.RegisterEndpointDiscoveryServiceServer(s.rpc, service{Server: s})
+	logservice.RegisterAccessLogServiceServer(s.rpc, &s.tries)
+	if s.cfg.Also != nil {
+		s.cfg.Also(registrar{s})
+	}
 }
 
 // Run serves until ctx ends. It returns nil then; the clients keep what they have.
@@ -100,21 +121,11 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.directories != nil {
 		g.Go(func() error { return s.directories.run(running) })
 	}
-	srv := grpc.NewServer(
-		grpc.WaitForHandlers(true),
-		rpc.BoundedRequests(),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
-	)
-	discoveryv3.RegisterAggregatedDiscoveryServiceServer(srv, service{Server: s})
-	endpointservice.RegisterEndpointDiscoveryServiceServer(srv, service{Server: s})
-	if s.cfg.Also != nil {
-		s.cfg.Also(srv)
-	}
 	for _, lis := range s.listeners {
-		g.Go(func() error { return srv.Serve(lis) })
+		g.Go(func() error { return s.rpc.Serve(lis) })
 	}
 	<-running.Done()
-	srv.Stop()
+	s.rpc.Stop()
 	if err := g.Wait(); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("serve xDS: %w", err)
 	}

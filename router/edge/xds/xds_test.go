@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -42,7 +43,9 @@ type fixture struct {
 	t       *testing.T
 	catalog *catalog.Client
 	server  *xds.Server
+	conn    *grpc.ClientConn
 	ads     discoveryv3.AggregatedDiscoveryServiceClient
+	onCount func(app string, at netip.AddrPort, requests, errors uint64) // replaces the catalog's Count; may be nil
 
 	mu  sync.Mutex
 	log bytes.Buffer
@@ -71,6 +74,9 @@ func serve(f *fixture, cfg xds.Config) *fixture {
 	if f.server, err = xds.Open(cfg); err != nil {
 		t.Fatal(err)
 	}
+	if f.onCount != nil {
+		f.server.OnCount(f.onCount)
+	}
 	routertest.Run(t, f.server.Run)
 	f.dial(f.server.Addr())
 	if cfg.ListenersFile != "" {
@@ -86,6 +92,7 @@ func (f *fixture) dial(target string) {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() { conn.Close() })
+	f.conn = conn
 	f.ads = discoveryv3.NewAggregatedDiscoveryServiceClient(conn)
 }
 
