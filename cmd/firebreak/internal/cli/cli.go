@@ -98,7 +98,7 @@ func commands(e *env) []*cobra.Command {
 		statusCommand(e), explainCommand(e), eventsCommand(e), topCommand(e), debugCommand(e), uiCommand(e),
 		whereCommand(e), appCommand(e), queryCommand(e), watchCommand(e), waitCommand(e), templateCommand(e),
 		// These change machines and tables.
-		machineCommand(e), schemaCommand(e), sqlCommand(e), execCommand(e), importCommand(e), followCommand(e), restoreCommand(e),
+		deployCommand(e), machineCommand(e), schemaCommand(e), sqlCommand(e), execCommand(e), importCommand(e), followCommand(e), restoreCommand(e),
 		// These change the fleet itself.
 		drainCommand(e), undrainCommand(e),
 		regionCommand(e), workerCommand(e), nodeCommand(e), withheldCommand(e), canaryCommand(e),

@@ -39,7 +39,7 @@ const moreHelp = `Run 'firebreak COMMAND --help' to learn about a command, and
 var commandGroups = []commandGroup{
 	{"Get started", []string{"dev", "init", "join", "status", "where"}},
 	{"Inspect the fleet", []string{"app", "events", "explain", "top", "ui", "watch"}},
-	{"Machines and traffic", []string{"canary", "drain", "machine", "region", "route", "template", "undrain", "worker"}},
+	{"Machines and traffic", []string{"canary", "deploy", "drain", "machine", "region", "route", "template", "undrain", "worker"}},
 	{"SQL and schema", []string{"exec", "follow", "import", "query", "schema", "sql", "wait"}},
 	{"Hosts and certificates", []string{"access", "authority", "config", "host", "leave", "revoke", "run", "tls", "token"}},
 	{"Repair and recover", []string{"checkpoint", "debug", "edge", "global", "node", "restore", "router", "withheld"}},

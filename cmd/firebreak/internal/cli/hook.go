@@ -11,15 +11,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/reboot"
 )
 
-// hookCommand has the commands of the units firebreak-boot and firebreak-shutdown.
+// hookCommand has the commands of the units firebreak-boot and firebreak-shutdown, and one of deploy.
 func hookCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "hook", Short: "Commands that systemd runs at boot and at shutdown", Hidden: true}
+	c := &cobra.Command{Use: "hook", Short: "Commands that systemd and deploy run", Hidden: true}
 	shutdown := func(ctx context.Context, node reboot.Node) (string, error) {
 		return reboot.BeforeShutdown(ctx, node, reboot.SystemState)
 	}
 	c.AddCommand(
 		oneHook(e, "boot", "Wait until the machines of this host's last boot get no traffic", reboot.AfterBoot),
 		oneHook(e, "shutdown", "Take the traffic from this host's machines, if the system shuts down", shutdown),
+		connectionsHook(e),
 	)
 	return c
 }

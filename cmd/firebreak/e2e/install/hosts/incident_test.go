@@ -48,7 +48,7 @@ var regionIncidents = []incident{
 	{name: "a short-lived host comes and goes", play: (*scene).shortLivedHost, needs: operator},
 	{name: "a node loses its data", play: (*scene).lostData},
 	{name: "a region is drained", play: (*scene).drainRegion, outage: true, needs: operator},
-	{name: "a deploy by the script", play: (*scene).scriptedDeploy},
+	{name: "a deploy by firebreak deploy", play: (*scene).judgedDeploy},
 	{name: "an edge is killed during a deploy", play: (*scene).killEdge, outage: true},
 	{name: "a proxy hangs during a deploy", play: (*scene).hangProxy, outage: true, removes: anyRouter},
 	{name: "a region is cut off during a deploy", play: (*scene).cutOffRegion, removes: operator | anyRouter},

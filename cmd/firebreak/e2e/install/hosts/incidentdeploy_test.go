@@ -10,11 +10,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/hosttest"
 )
 
-func (s *scene) scriptedDeploy() {
+func (s *scene) judgedDeploy() {
 	next := nextRelease()
-	s.compose(s.victim, next, "/usr/share/firebreak/deploy.sh web")
+	s.compose(s.victim, next, "firebreak deploy web")
 	s.hold()
-	run(s.t, s.victim.Host, "TAG="+next.tag+" /usr/share/firebreak/deploy.sh api")
+	run(s.t, s.victim.Host, "TAG="+next.tag+" firebreak deploy api")
 }
 
 // keepKilling kills a unit's process on hosts again and again, and systemd restarts it. It returns after
