@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -165,5 +166,26 @@ func TestARosterRepeatsOnlyARecentOutcome(t *testing.T) {
 		expectRecent("later", codes.NotFound)
 		_, _ = r.List(t.Context())
 		expectRecent("after a failure", codes.Unavailable)
+	})
+}
+
+func TestCountsPassTwoNodesWithoutUnknownFields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		other := NewRelay(peers{})
+		edge := connect(t, other, "e1")
+		go func() {
+			if (<-edge.questions).GetCounts() {
+				padded := &regionv1.EdgeCounts{Series: 1, Requests: 7}
+				padded.ProtoReflect().SetUnknown([]byte{0xf8, 0x01, 0x01})
+				edge.answers <- &regionv1.EdgeAnswer{Counts: padded}
+			}
+		}()
+		req := request()
+		req.Question.Counts = true
+		reply, err := NewRelay(peers{"w2": other}).Ask(t.Context(), req)
+		want := &regionv1.AskEdgesResponse{Answers: []*regionv1.EdgeAnswer{{Edge: "e1", Counts: &regionv1.EdgeCounts{Series: 1, Requests: 7}}}}
+		if err != nil || !proto.Equal(reply, want) {
+			t.Errorf("got %v, %v; want %v", reply, err, want)
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package tally
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,7 +19,7 @@ type Group struct {
 type Comparison struct {
 	Series     uint64 // two results with the same series can be subtracted; zero if no machine of the group is a candidate
 	Own, Peers Counts
-	Weight     float64 // the group's part of the weights of both, among machines that are no backups
+	Weight     float64 // the part of the traffic of both that the group's weights and shares give it
 }
 
 // Compare returns the counts of a group and of its peers.
@@ -82,14 +83,16 @@ func (s sides) isPeer(region string, hosts *endpoint.HostNames) bool {
 
 func (s sides) ownWeight(candidates []endpoint.Endpoint) float64 {
 	var own, peers int
+	var maxPercent float64
 	for i := range candidates {
 		switch e := &candidates[i]; {
 		case e.Backup || e.Failing:
 		case s.own[identityOf(e)]:
 			own += endpoint.Weight(e)
+			maxPercent += float64(cmp.Or(e.MaxShare, 100))
 		case s.isPeer(e.Region, e.HostNames):
 			peers += endpoint.Weight(e)
 		}
 	}
-	return float64(own) / float64(max(1, own+peers))
+	return min(maxPercent/100, float64(own)/float64(max(1, own+peers)))
 }

@@ -107,7 +107,12 @@ func TestAGroupIsComparedWithTheMachinesOfItsRegionAndHosts(t *testing.T) {
 	if want := (Comparison{Series: got.Series, Own: Counts{1, 1}, Peers: Counts{6, 2}, Weight: 1.0 / 3}); got != want || got.Series == 0 {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	app.set(machineAt(1, "new", "iad", "v2"), machineAt(2, "other", "iad", "v1"))
+	limited := machineAt(1, "new", "iad", "v2")
+	limited.MaxShare = 5
+	app.set(limited, machineAt(2, "other", "iad", "v1"))
+	if got := tally.Compare(group).Weight; got != 0.05 {
+		t.Errorf("the weight with a share of 5 %% is %v", got)
+	}
 	tally.Add("web", at(2), Counts{50, 0})
 	if tally.Compare(group).Series == got.Series {
 		t.Error("the series goes on although a peer's counts were dropped")
