@@ -21,6 +21,7 @@ import (
 
 func deployCommand(e *env) *cobra.Command {
 	req := hostdeploy.Request{Timeout: time.Minute, Pause: 10 * time.Second, DrainTimeout: 90 * time.Second}
+	var remote fleetFlags
 	c := e.withOutputFlag(&cobra.Command{
 		Use: "deploy [SERVICE...]", Short: "Replace Compose services, and go back if the release is bad",
 		Long: `Replace the containers of Docker Compose services without a failed request. Run
@@ -34,16 +35,27 @@ requests than the old ones, it removes them and exits with 1. Otherwise it
 drains the old containers, waits for their open requests, and removes them.
 
 It keeps the old release for --rollback. Going back undoes no migration. If the
-command is killed, run it again: it first finishes or undoes the earlier run.`,
-		Annotations: jsonhelp.Section(deployJSON),
+command is killed, run it again: it first finishes or undoes the earlier run.
+
+With --hosts, it runs on those workers by your ssh, one region after the other.
+A bad verdict takes the changed hosts back. It skips a host that ssh does not
+reach, and then exits with 4.`,
+		Annotations: jsonhelp.Section(deployJSON, deployFleetJSON),
 		Example: `  firebreak deploy web
-  firebreak deploy --rollback`,
+  firebreak deploy --rollback
+  firebreak deploy web --hosts a1,a2,b1 --dir /srv/shop --env TAG=v2`,
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, services []string) error {
 			if req.Timeout == 0 {
 				return exit.Usagef("--timeout must be more than 0")
 			}
 			req.Services = services
+			if remote.hosts != nil {
+				return e.deployFleet(c.Context(), remote.request(req))
+			}
+			if remote.dir != "" || remote.env != nil {
+				return exit.Usagef("--dir and --env need --hosts: on a worker, use cd and the environment")
+			}
 			return e.deployHere(c.Context(), req)
 		},
 	})
@@ -58,6 +70,7 @@ command is killed, run it again: it first finishes or undoes the earlier run.`,
 	f.Var(secondsFlag{&req.Timeout}, "timeout", "limit of each wait for containers or edges")
 	f.Var(secondsFlag{&req.Pause}, "pause", "time for other regions' proxies to leave the old containers")
 	f.Var(secondsFlag{&req.DrainTimeout}, "drain-timeout", "limit of the wait for the old containers' open requests")
+	remote.add(c)
 	return c
 }
 
