@@ -449,8 +449,8 @@ groups:
         annotations:
           summary: "Requests fail at some edges ({{ $labels.kind }})."
           description: >-
-            An edge cannot connect to a region, a route has lost its machines, or a proxy counts failures.
-            'firebreak status' names the edge and the cause.
+            An edge cannot connect to a region, a route has lost its machines, or an app's errors have risen.
+            'firebreak status' names the edge or the app, and the cause.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakrequestsfail
       - alert: FirebreakWarning
         expr: max by (kind) (firebreak:warnings{kind!~"spill|short|path|unserved|requests"})

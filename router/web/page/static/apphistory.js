@@ -3,6 +3,7 @@ import {appLink, covers, coverageWords, h, inOrder, minute, name, plural, rate, 
 import {poll} from './api.js';
 import {appEvents, healthyOfAll, runsOf} from './appevents.js';
 import {curve, eventRows, xOf} from './chart.js';
+import {currentPoint} from './requests.js';
 import {Timeline} from './timeline.js';
 
 const hour = 3600e3;
@@ -37,7 +38,7 @@ export function watchHistory(place, app, draw) {
   place.signal.addEventListener('abort', () => asking.abort());
   addEventListener('resize', draw, {signal: place.signal});
   const timeline = new Timeline(source, draw, subject);
-  return () => past ? timeline.draw({...past, error}) : error !== '' && h('p', {class: 'banner'}, 'The history cannot be read: ', name(error));
+  return () => past ? timeline.draw({...past, app, error}) : error !== '' && h('p', {class: 'banner'}, 'The history cannot be read: ', name(error));
 }
 
 // viewOf prepares an answer for the timeline. A history that is shorter than the hours fills the axis.
@@ -57,7 +58,7 @@ const subject = {
   begins: 'when the recorded history begins',
   listName: 'Events of the app',
   empty: 'No failures, deploys or alarms were recorded.',
-  tracks(axis, {answer}, at, ofType) {
+  tracks(axis, {answer, app}, at, ofType) {
     const events = (title, list) => list.length === 0 ? [] : [{label: h('p', {}, title), drawing: eventRows(axis, list)}];
     return [
       ...events('Problems', ofType('alarm').map(e => e.brief && !e.members ? {...e, text: e.brief} : e)),
@@ -68,7 +69,7 @@ const subject = {
         return [{
           label: h('p', {}, 'Healthy in ', name(r.region), h('strong', {class: p?.failed > 0 && 'slow'}, figure)),
           drawing: healthCurve(axis, r), words: `healthy in ${r.region}: ${figure}`,
-        }, ...requestTracks(axis, r, answer.request_step_ms, at)];
+        }, ...requestTracks(axis, app, r, answer.request_step_ms, at)];
       }),
     ];
   },
@@ -88,8 +89,9 @@ const subject = {
 const includes = (interval, at) => interval.from_unix_ms <= at && at <= interval.to_unix_ms;
 
 // requestTracks returns the curves of a region's requests and errors, if it had any requests.
-function requestTracks(axis, {region, requests: points}, step, at) {
-  if (!points) return [];
+function requestTracks(axis, app, {region, requests = []}, step, at) {
+  const points = [...requests, ...currentPoint(app, region, axis.to)];
+  if (points.length === 0) return [];
   const point = points.findLast(p => p.at_unix_ms <= at && at - p.at_unix_ms <= 2 * step);
   return [['Requests/s', 'requests_per_second'], ['Errors/s', 'errors_per_second']].map(([title, key]) => {
     const figure = point ? rate(point[key]) : '–';

@@ -19,6 +19,7 @@ func TestThePageShowsTheHealthThatItIsGiven(t *testing.T) {
 	b.look(1240, 900, "light")
 	b.showsAlarms(now, checker)
 	b.showsWarnings(now, checker)
+	b.showsAFailingApp(now, checker)
 	b.showsManyEdges(now, checker)
 	b.showsTheDayOfAnApp(now, checker)
 	b.showsHosts(now, checker)

@@ -78,7 +78,7 @@ func TestShots(t *testing.T) {
 	shoot("phone", 390, 0, "light")
 }
 
-// TestShotsOfTheDemo writes the images of docs/, and the bad deploy on a phone.
+// TestShotsOfTheDemo writes the image region-down.png of docs/, and a good day.
 //
 //	go test -tags integration,idle ./cmd/firebreak/e2e/clients/page -run ShotsOfTheDemo -shots DIR
 func TestShotsOfTheDemo(t *testing.T) {
@@ -90,22 +90,11 @@ func TestShotsOfTheDemo(t *testing.T) {
 		b.wait(time.Second)
 		b.shoot(filepath.Join(dir, name+".png"), false)
 	}
-	isCalm := func() {
-		b.shows(alarm.Calm)
-		b.hasTexts(".region.green .requests", "request", "request", "request")
-	}
 	b.open(f.url)
 	b.wait(30 * time.Second)
-	isCalm()
+	b.shows(alarm.Calm)
+	b.hasTexts(".region.green .requests", "request", "request", "request")
 	shoot("good-day", 1240, 760, "light")
-
-	f.ctl("bad-deploy", "region", "iad")
-	b.hasTexts(".region.red .heading", "iadRequests fail")
-	b.wait(10 * time.Second)
-	shoot("bad-deploy", 1240, 740, "light")
-	shoot("bad-deploy-phone", 390, 1100, "dark")
-	f.ctl("heal")
-	isCalm()
 
 	f.ctl("kill", "region", "ams")
 	b.until("the dead region", "document.querySelector('.region.is-down') !== null")
