@@ -146,36 +146,29 @@ func (p *Project) imageID(ctx context.Context, image string) string {
 
 // FetchImage pulls or builds a service's image if its pull_policy says so. A dry run only checks that it could try.
 func (p *Project) FetchImage(ctx context.Context, s Service, dryRun bool) error {
-	present := p.imageID(ctx, s.Image) != ""
-	var ways []string
-	switch s.PullPolicy {
-	case "", "missing", "if_not_present":
-		if present {
-			return nil
-		}
-		ways = []string{"pull"}
-	case "never":
-		if present {
-			return nil
-		}
-	case "build":
-	default:
-		ways = []string{"pull"}
+	onlyIfMissing := slices.Contains([]string{"", "missing", "if_not_present", "never"}, s.PullPolicy)
+	if onlyIfMissing && p.imageID(ctx, s.Image) != "" {
+		return nil
 	}
-	err := fmt.Errorf("its pull_policy is %s: pull or load the image", s.PullPolicy)
+	var ways []string
+	if s.PullPolicy != "never" && s.PullPolicy != "build" {
+		ways = append(ways, "pull")
+	}
 	if s.Build != nil {
 		ways = append(ways, "build")
 	}
+	cause := "its pull_policy is " + s.PullPolicy
 	for _, way := range ways {
 		if dryRun {
 			return nil
 		}
-		_, err = p.docker.Run(ctx, Command{Args: []string{"compose", way, s.Name}, Show: p.progress})
+		_, err := p.docker.Run(ctx, Command{Args: []string{"compose", way, s.Name}, Show: p.progress})
 		if err == nil && p.imageID(ctx, s.Image) != "" {
 			return nil
 		}
+		cause = "the " + way + " has failed"
 	}
-	return fmt.Errorf("%s lacks its image %s: %w", s.Name, s.Image, cmp.Or(err, io.ErrUnexpectedEOF))
+	return fmt.Errorf("%s cannot get the image %s, because %s: check its name, or pull or build it yourself", s.Name, s.Image, cause)
 }
 
 // up returns the command 'docker compose up' for one service alone, whose image must be present.

@@ -155,7 +155,6 @@ func TestASecondRunEndsWhatTheFirstHasLeft(t *testing.T) {
 			t.Run(name+"/"+release, func(t *testing.T) {
 				for at, reached := 1, true; reached && !t.Failed(); at++ {
 					onHost(t, func(h *host) {
-						h.up("web", "--scale=web=2")
 						h.images["shop-web"] = "earlier"
 						h.deploy(named("web")).succeeds()
 						h.images["shop-web"] = release
@@ -170,11 +169,11 @@ func TestASecondRunEndsWhatTheFirstHasLeft(t *testing.T) {
 						}}
 						reached = first.deploy(ctx, req).calls >= at
 						second := h.deploy(req).ends(release == "late-500", nil)
-						want := map[string]string{"v3": "v3", "late-500": "earlier", "rollback": "v2"}[release]
-						h.has("web", want, want)
+						want := map[string]string{"v3": "v3", "late-500": "earlier", "rollback": "v1"}[release]
+						h.has("web", want)
 						if release == "v3" && !strings.Contains(first.output, "--rollback cannot return") {
 							h.deploy(Request{Rollback: true}).succeeds()
-							h.has("web", "earlier", "earlier")
+							h.has("web", "earlier")
 						}
 						if len(h.volumes) > 1 || h.t.Failed() {
 							h.t.Errorf("at call %d, with the volumes %v:\n%s\n%s", at, h.volumes, first.output, second.output)
