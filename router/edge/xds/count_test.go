@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/data/accesslog/v3"
-	logservice "github.com/envoyproxy/go-control-plane/envoy/service/accesslog/v3"
+	otlp "go.opentelemetry.io/proto/slim/otlp/collector/logs/v1"
+	commonv1 "go.opentelemetry.io/proto/slim/otlp/common/v1"
+	logsv1 "go.opentelemetry.io/proto/slim/otlp/logs/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -24,8 +24,6 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/xds"
 )
 
-type logMessage = logservice.StreamAccessLogsMessage
-
 // startCounting starts a server that also serves pools. The channel gets its counts.
 func startCounting(t *testing.T, listeners string) (*fixture, <-chan string) {
 	f := &fixture{t: t}
@@ -38,28 +36,15 @@ func startCounting(t *testing.T, listeners string) (*fixture, <-chan string) {
 	return serve(f, xds.Config{ListenersFile: listeners, Also: pools.Register}), counted
 }
 
-func try(cluster, ip string, port uint32) *logMessage {
-	socket := &corev3.SocketAddress{Address: ip, PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: port}}
-	entry := &accesslogv3.TCPAccessLogEntry{CommonProperties: &accesslogv3.AccessLogCommon{
-		UpstreamCluster: cluster, UpstreamRemoteAddress: &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: socket}},
-	}}
-	entries := &logservice.StreamAccessLogsMessage_TCPAccessLogEntries{LogEntry: []*accesslogv3.TCPAccessLogEntry{entry}}
-	return &logMessage{LogEntries: &logservice.StreamAccessLogsMessage_TcpLogs{TcpLogs: entries}}
-}
-
-// openLog sends messages on a new stream.
-func (f *fixture) openLog(name string, messages ...*logMessage) logservice.AccessLogService_StreamAccessLogsClient {
-	stream, err := logservice.NewAccessLogServiceClient(f.conn).StreamAccessLogs(f.t.Context())
-	if err != nil {
-		f.t.Fatal(err)
+// logLines sends lines as Envoy does.
+func (f *fixture) logLines(lines ...string) error {
+	scope := &logsv1.ScopeLogs{}
+	for _, line := range lines {
+		body := &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: line}}
+		scope.LogRecords = append(scope.LogRecords, &logsv1.LogRecord{Body: body})
 	}
-	messages[0].Identifier = &logservice.StreamAccessLogsMessage_Identifier{LogName: name}
-	for _, m := range messages {
-		if err := stream.Send(m); err != nil {
-			f.t.Fatal(err)
-		}
-	}
-	return stream
+	req := &otlp.ExportLogsServiceRequest{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{scope}}}}
+	return f.conn.Invoke(f.t.Context(), "/opentelemetry.proto.collector.logs.v1.LogsService/Export", req, &otlp.ExportLogsServiceResponse{})
 }
 
 func (f *fixture) awaitNotCounting(part string) {
@@ -74,47 +59,43 @@ func (f *fixture) awaitNotCounting(part string) {
 
 func TestEachLoggedTryIsCountedForItsAppAndAddress(t *testing.T) {
 	f, counted := startCounting(t, "")
-	for _, tt := range []struct {
-		log  string
-		try  *logMessage
-		want string
-	}{
-		{"firebreak.successes", try("web", "10.0.0.1", 80), "web 10.0.0.1:80 0/1"},
-		{"firebreak.errors", try("web+*.shop.test/admin/h2c,foreign", "fd00::1", 81), "web [fd00::1]:81 1/1"},
-		{"firebreak.errors", try("web/http/http", "", 0), "web invalid AddrPort 1/1"},
-		{"firebreak.errors", try("web", "10.0.0.1", 1<<16+80), "web invalid AddrPort 1/1"},
+	for line, want := range map[string]string{
+		"499 10.0.0.1:80 web":                                "web 10.0.0.1:80 0/1",
+		"101 10.0.0.1:80 web/http/http":                      "web 10.0.0.1:80 0/1",
+		"500 [fd00::1]:81 web+*.shop.test/admin/h2c,foreign": "web [fd00::1]:81 1/1",
+		"0 10.0.0.1:80 web+blue":                             "web 10.0.0.1:80 1/1",
+		"503 - web/http/http":                                "web invalid AddrPort 1/1",
 	} {
-		f.openLog(tt.log, try("first", "10.0.0.9", 80), tt.try)
+		if err := f.logLines("firebreak.try 200 10.0.0.9:80 first", "firebreak.try "+line); err != nil {
+			t.Fatal(err)
+		}
 		<-counted
-		if got := <-counted; got != tt.want {
-			t.Errorf("got %q, want %q", got, tt.want)
+		if got := <-counted; got != want {
+			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
 }
 
-func TestAnotherAccessLogIsRefused(t *testing.T) {
+func TestAnotherLogIsRefused(t *testing.T) {
 	f, counted := startCounting(t, "")
-	http := &logMessage{LogEntries: &logservice.StreamAccessLogsMessage_HttpLogs{}}
-	for name, message := range map[string]*logMessage{"mine": try("web", "10.0.0.1", 80), "firebreak.errors": http} {
-		if _, err := f.openLog(name, message).CloseAndRecv(); status.Code(err) != codes.InvalidArgument || len(counted) > 0 {
-			t.Errorf("%s: %d counts, and %v", name, len(counted), err)
+	for _, line := range []string{"", "200 10.0.0.1:80 web", "firebreak.try 200 web"} {
+		if err := f.logLines(line); status.Code(err) != codes.InvalidArgument || len(counted) > 0 {
+			t.Errorf("%q: %d counts, and %v", line, len(counted), err)
 		}
 	}
 }
 
-func TestAnEnvoyWithItsOwnListenersCountsWhileItLogs(t *testing.T) {
+func TestAnEnvoyWithItsOwnListenersCountsOnceItLogs(t *testing.T) {
 	f, _ := startCounting(t, "")
 	f.awaitNotCounting("no proxy is connected")
 	f.connect("gRPC Go").ask(listeners, "web")
 	f.awaitNotCounting("gRPC libraries")
 	f.connect("envoy").ask(clusters)
 	f.awaitNotCounting("--example envoy'")
-	stream := f.openLog("firebreak.successes", try("web", "10.0.0.1", 80))
-	f.awaitNotCounting("")
-	if _, err := stream.CloseAndRecv(); err != nil {
+	if err := f.logLines("firebreak.try 200 10.0.0.1:80 web"); err != nil {
 		t.Fatal(err)
 	}
-	f.awaitNotCounting("--example envoy'")
+	f.awaitNotCounting("")
 }
 
 func TestAnEnvoyWithTheShippedListenersCountsBeforeItsFirstRequest(t *testing.T) {

@@ -51,9 +51,12 @@
 //
 // # Counts
 //
-// The server also offers Envoy's access log service, for the upstream_log of the examples envoy and envoy-routes.
-// It passes each try to catalog.Client.Count, and stores no entry. Envoy's load reports would cost less, but
-// they cannot tell a request that its client gave up from one that still streams.
+// The examples envoy and envoy-routes log each try to the server, by OpenTelemetry's protocol (OTLP). It passes
+// them to catalog.Client.Count, and stores no line. Envoy's other ways to report do not fit:
+//
+//   - Load reports cannot tell a request that its client gave up from one that still streams.
+//   - The gRPC access log for HTTP sends the URL and some headers.
+//   - The one for TCP has no limit on its buffer, so a hung edge would use up Envoy's memory.
 //
 // # As a canary
 //

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	logservice "github.com/envoyproxy/go-control-plane/envoy/service/accesslog/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
 	"github.com/prometheus/client_golang/prometheus"
@@ -109,7 +108,7 @@ func (s *Server) registerServices() {
 	)
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s.rpc, service{Server: s})
 	endpointservice.RegisterEndpointDiscoveryServiceServer(s.rpc, service{Server: s})
-	logservice.RegisterAccessLogServiceServer(s.rpc, &s.tries)
+	s.rpc.RegisterService(&logsService, &s.tries)
 	if s.cfg.Also != nil {
 		s.cfg.Also(registrar{s})
 	}

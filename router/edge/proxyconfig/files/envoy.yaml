@@ -144,23 +144,19 @@ static_resources:
           - name: router
             typed_config:
               "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
-              # The edge counts each try. The format for TCP has no URL or header, and no status: hence two logs.
+              # The edge counts requests by these two logs.
               upstream_log:
-              - name: successes
-                filter:
-                  and_filter:
-                    filters:
-                    - status_code_filter: {comparison: {op: GE, value: {default_value: 1}}}
-                    - status_code_filter: {comparison: {op: LE, value: {default_value: 499}}}
+              - name: each-try
                 typed_config:
-                  "@type": type.googleapis.com/envoy.extensions.access_loggers.grpc.v3.TcpGrpcAccessLogConfig
-                  common_config: {log_name: firebreak.successes, buffer_flush_interval: 0.5s, grpc_service: {envoy_grpc: {cluster_name: firebreak.xds}}}
-              - name: errors
-                filter:
-                  or_filter:
-                    filters:
-                    - status_code_filter: {comparison: {op: EQ, value: {default_value: 0}}}
-                    - status_code_filter: {comparison: {op: GE, value: {default_value: 500}}}
-                typed_config:
-                  "@type": type.googleapis.com/envoy.extensions.access_loggers.grpc.v3.TcpGrpcAccessLogConfig
-                  common_config: {log_name: firebreak.errors, buffer_flush_interval: 0.5s, grpc_service: {envoy_grpc: {cluster_name: firebreak.xds}}}
+                  "@type": type.googleapis.com/envoy.extensions.access_loggers.open_telemetry.v3.OpenTelemetryAccessLogConfig
+                  grpc_service: {envoy_grpc: {cluster_name: firebreak.xds}}
+                  disable_builtin_labels: true
+                  body: {string_value: "firebreak.try %RESPONSE_CODE% %UPSTREAM_HOST% %UPSTREAM_CLUSTER%"}
+          access_log:
+          - name: no-machine
+            filter: {response_flag_filter: {flags: [UH]}}
+            typed_config:
+              "@type": type.googleapis.com/envoy.extensions.access_loggers.open_telemetry.v3.OpenTelemetryAccessLogConfig
+              grpc_service: {envoy_grpc: {cluster_name: firebreak.xds}}
+              disable_builtin_labels: true
+              body: {string_value: "firebreak.try %RESPONSE_CODE% - %UPSTREAM_CLUSTER%"}
