@@ -1,27 +1,27 @@
 package trait
 
 import (
+	"cmp"
 	"strings"
-
-	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"unicode"
 )
 
 // MaxRelease is the limit of a release, in bytes.
 const MaxRelease = 64
 
 // ReleaseOf returns the release of a machine: its trait Release, or else its image. The result is printable.
-// Of a long text it keeps the end, where an image has its tag. It allocates nothing for short ASCII text.
+// Of a long text it keeps the end, where an image has its tag. It allocates only if it changes the text.
 func ReleaseOf(release, image string) string {
-	if release == "" {
-		release = image
-	}
-	isUnusual := func(r rune) bool { return r < ' ' || r > '~' }
-	if len(release) <= MaxRelease && !strings.ContainsFunc(release, isUnusual) {
-		return strings.TrimSpace(release)
-	}
 	const cutMark = "..."
+	release = cmp.Or(release, image)
 	if len(release) > MaxRelease {
-		release = cutMark + strings.ToValidUTF8(release[len(release)-MaxRelease+len(cutMark):], "")
+		release = cutMark + release[len(release)-MaxRelease+len(cutMark):]
 	}
-	return printable.Clip(release, MaxRelease)
+	printable := func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}
+	return strings.TrimSpace(strings.Map(printable, strings.ToValidUTF8(release, "")))
 }

@@ -132,7 +132,7 @@ func TestAReleaseIsShortAndPrintable(t *testing.T) {
 	for _, c := range [][3]string{
 		{"v2", "shop:1", "v2"},
 		{"", "shop:1", "shop:1"},
-		{"a\x1b[2J\xff", "", "a [2J?"},
+		{"a\x1b[2J\xff", "", "a [2J"},
 		{"", long + "/shop:12", "..." + long[:52] + "/shop:12"},
 	} {
 		if got := trait.ReleaseOf(c[0], c[1]); got != c[2] || len(got) > trait.MaxRelease {

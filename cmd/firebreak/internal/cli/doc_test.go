@@ -72,6 +72,7 @@ var results = map[string][]any{
 	"leave":              {hostLeft{}, severalLeft{}, tokenadmin.Left{}, workeradmin.Evicted{}, forgotten{}},
 	"machine destroy":    {machineadmin.Destroyed{}},
 	"machine drain":      {machineadmin.Drained{}},
+	"machine share":      {machineadmin.Shared{}},
 	"machine undrain":    {machineadmin.Drained{}},
 	"machine get":        {machineadmin.Found{}},
 	"machine list":       {machineadmin.Machine{}},

@@ -43,7 +43,7 @@ func TestOneVerbDrainsAMachineAWorkerOrARegion(t *testing.T) {
 	s, me := verbFleet(t)
 	me.tries(
 		verbCase{"drain m1 m2.ams-1.ams", 0, "To undo this: firebreak undrain machine/m1 m2.ams-1.ams"},
-		verbCase{"undrain machine/m1 m2.ams-1.ams --json", 0, `"drained":false,"changed":2`},
+		verbCase{"undrain machine/m1 m2.ams-1.ams --json", 0, `"changed":2,"unchanged":0`},
 		verbCase{"drain iad-1", 0, "worker iad-1 is draining; 1 machines"},
 		verbCase{"undrain m1", 0, "m1 had no drain of its own\nWorker iad/iad-1 is still drained, so its machines come last. To undo that: firebreak undrain iad/iad-1\n"},
 		verbCase{"drain iad/iad-1 --wait 1ms", exit.Failed, "still has machines"},

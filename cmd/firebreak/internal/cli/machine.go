@@ -22,7 +22,8 @@ import (
 func machineCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "machine", Short: "List, publish, drain, move and withdraw machines"}
 	c.AddCommand(publishCommand(e), takeoverCommand(e), moveCommand(e), withdrawCommand(e), destroyCommand(e),
-		machineDrainCommand(e), machineUndrainCommand(e), reconcileCommand(e), confirmCommand(e), machineListCommand(e), machineGetCommand(e))
+		machineDrainCommand(e), machineUndrainCommand(e), machineShareCommand(e),
+		reconcileCommand(e), confirmCommand(e), machineListCommand(e), machineGetCommand(e))
 	return c
 }
 
@@ -307,6 +308,8 @@ draining | true if its worker is being drained
 contested | true if it is started on more than one worker
 unconfirmed | true if its source has not confirmed it for a minute, or its daemon has not since a restore or an eviction
 drained | true if 'firebreak drain' has taken its traffic
+share | the percentage of its region's traffic that it gets at most, if it has a limit
+release | the version that it runs: its trait 'release', or else its image
 terminating | true if it has been told to stop, but still passes its check
 asleep | true if its state is stopping because its daemon has put it to sleep
 displaced_by | id of the machine that has its address and port now, or its own id if its host is revoked

@@ -104,16 +104,22 @@ func drainState(d machineadmin.Drained) string {
 	return "has no drain of its own"
 }
 
-// printUndrain prints the command that undoes the drains among machines, if there are any.
+// printUndrain prints the commands that undo the drains and shares among machines, if there are any.
 func printUndrain(p *printer, machines []machineadmin.Machine) {
-	var ids []string
+	var ids, limited []string
 	for _, m := range machines {
 		if m.Drained {
 			ids = append(ids, m.ID)
 		}
+		if m.Share > 0 {
+			limited = append(limited, m.ID)
+		}
 	}
 	if len(ids) > 0 {
 		fmt.Fprintf(p.out, "\nTo send traffic to drained machines again: %s\n", printable.Line(machineadmin.UndrainCommand(ids...)))
+	}
+	if len(limited) > 0 {
+		fmt.Fprintf(p.out, "\nTo give machines their full share: %s\n", printable.Line(machineadmin.FullShareCommand(limited...)))
 	}
 }
 

@@ -74,7 +74,7 @@ func TestDrainOutlastsRestartsOfNodeAndDaemon(t *testing.T) {
 	w.says("undrain web", 0, "web.w1.iad is no longer drained")
 	w.says("list --json", 0, `"routable":true`)
 
-	w.says("drain web --json", 0, `{"ids":["web.w1.iad"],"drained":true,"changed":1,"unchanged":0,"points":["w1/`)
+	w.says("drain web --json", 0, `{"ids":["web.w1.iad"],"changed":1,"unchanged":0,"points":["w1/`, `"drained":true`)
 	stopDaemon()
 	f.runDaemon(w, "second")
 	w.says("list --json", 0, `"routable":true`, "second")

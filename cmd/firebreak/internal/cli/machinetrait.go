@@ -31,6 +31,12 @@ var traitColumns = []struct {
 		}
 		return strconv.Itoa(*m.Weight)
 	}},
+	{"MAX SHARE", func(m machineadmin.Machine) string {
+		if m.Share == 0 {
+			return ""
+		}
+		return percentText(m.Share)
+	}},
 	{"HOME ONLY", func(m machineadmin.Machine) string {
 		if m.HomeOnly == nil || !*m.HomeOnly {
 			return ""

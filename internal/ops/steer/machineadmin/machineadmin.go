@@ -69,6 +69,8 @@ type Derived struct {
 	Unconfirmed bool     `json:"unconfirmed"`
 	WhyNot      []string `json:"why_not,omitempty"`
 	Drained     bool     `json:"drained,omitempty"`
+	Share       float64  `json:"share,omitempty"` // in percent; zero means no limit
+	Release     string   `json:"release,omitempty"`
 	DisplacedBy string   `json:"displaced_by,omitempty"`
 
 	// From the metadata of a machine that a source lists.
@@ -96,6 +98,7 @@ func FromProto(m *regionpb.Machine) Machine {
 			Current: m.GetCurrent(), Routable: m.GetRoutable(), Suspect: m.GetSuspect(), Draining: m.GetDraining(),
 			Contested: m.GetContested(), Unconfirmed: m.GetUnconfirmed(), WhyNot: m.GetWhyNot(),
 			Drained: isDrained(m), DisplacedBy: m.GetDisplacedBy(), Expired: m.GetExpired(), Unwritable: m.GetUnwritable(),
+			Share: shareOf(m), Release: trait.ReleaseOf(traits.Release, m.GetImage()),
 			Source: traits.Source, Result: traits.Result, Output: traits.Output,
 			Terminating: traits.Terminating && m.GetState() == regionpb.MachineState_MACHINE_STATE_STOPPING,
 			Asleep:      claim.Sleeps(m),

@@ -24,6 +24,10 @@ func (l *Ledger) SetShare(ctx context.Context, names []fleet.MachineID, percent 
 	})
 }
 
+// notStarted is the app in the row of a machine that was never published. Readers expect a valid name, and an
+// ended row makes no app exist.
+const notStarted fleet.App = "not-started"
+
 // SetShareBeforeStart is SetShare for machines that need not be published yet. The share of such a machine waits
 // in an ended row, like that of a machine that restarts. NAME@INSTANCE gives it only to that instance.
 func (l *Ledger) SetShareBeforeStart(ctx context.Context, names []fleet.MachineID, percent float64) (Written, []fleet.MachineID, error) {
@@ -32,7 +36,7 @@ func (l *Ledger) SetShareBeforeStart(ctx context.Context, names []fleet.MachineI
 		m, err := l.findNamed(fleet.MachineID(name), read, func(m table.Machine) bool { return m.ID != "" })
 		switch {
 		case errors.As(err, new(*UnknownError)):
-			m = table.Machine{Worker: l.cfg.Worker, ID: l.fullID(fleet.MachineID(name)), Why: claim.Withdrawn, Epoch: 1}
+			m = table.Machine{Worker: l.cfg.Worker, ID: l.fullID(fleet.MachineID(name)), App: notStarted, Why: claim.Withdrawn, Epoch: 1}
 			if err := cmp.Or(fleet.MachineID(name).Check(), m.ID.Check()); err != nil {
 				return m, &LimitError{err.Error()}
 			}

@@ -34,6 +34,14 @@ func oneToThree(light, heavy *testapp.Machine) func(tally) bool {
 	}
 }
 
+// aTwentieth is oneToThree for 300 answers, of which about 5 % are the first machine's.
+func aTwentieth(limited, other *testapp.Machine) func(tally) bool {
+	return func(t tally) bool {
+		sum := t[limited.ID] + t[other.ID]
+		return sum >= 300 && 100*t[limited.ID] > 3*sum && 100*t[limited.ID] < 7*sum
+	}
+}
+
 func served(m *testapp.Machine) int { return m.Requests("/") + m.Requests(hello) }
 
 func TestEveryExampleSharesByWeightAndFollowsATag(t *testing.T) {
@@ -51,6 +59,17 @@ func TestEveryExampleSharesByWeightAndFollowsATag(t *testing.T) {
 			return err
 		}
 		return errors.New("the machine of weight 0 has got requests")
+	})
+
+	limited := on(1)
+	limited.traits = trait.Traits{Share: new(5.0)}
+	s.publish(limited, on(2))
+	s.await()
+	s.step("a share of 5 %", func(f *front) error {
+		if f.kind == realproxy.HAProxyDNS { // it ignores weights
+			return nil
+		}
+		return f.traffic(ctx, gets, aTwentieth(f.machines[0], f.machines[1]))
 	})
 
 	templates, _ := filepath.Glob(filepath.Join(s.host.Dir, "*", "*.tmpl"))
