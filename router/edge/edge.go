@@ -38,7 +38,8 @@
 //	certwatch   warns of routes whose certificate is missing, or expires soon
 //	settings    reads the users' own settings for routes
 //	listing     lists a directory, so that a caller can poll it for changes
-//	mention     finds the apps that a user's own nginx or HAProxy configuration names
+//	mention     finds the apps and the access logs that a user's own nginx or HAProxy configuration names
+//	proxycount  gets the requests and errors of each machine from nginx, Caddy, HAProxy or Traefik
 //	envoyroute  translates routes into Envoy's route configurations
 //
 // This package is not a supported API: any release may change it.
@@ -146,7 +147,8 @@ type Edge struct {
 	admin     *adminport.Server
 	metrics   *httpd.Server
 	peers     *acmerelay.Peers // nil unless Caddy passes challenges on
-	node      io.Closer        // the connection to the region node; nil for none
+	counts    requestCounts
+	node      io.Closer // the connection to the region node; nil for none
 
 	opened   time.Time
 	lag      proxyLag
@@ -168,7 +170,7 @@ func New(cfg Config) (*Edge, error) {
 	}
 	e.openGate()
 	var opened []io.Closer
-	for _, open := range []func() (io.Closer, error){e.openDNS, e.openResolver, e.openAdmin, e.openTemplates, e.openPools, e.openXDS, e.openMetrics} {
+	for _, open := range []func() (io.Closer, error){e.openDNS, e.openResolver, e.openAdmin, e.openCounts, e.openTemplates, e.openPools, e.openXDS, e.openMetrics} {
 		c, err := open()
 		if err != nil {
 			for _, c := range slices.Backward(opened) {
@@ -197,7 +199,7 @@ func (e *Edge) openCatalog() (err error) {
 		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard, LockedOut: cfg.Identity.LockedOut,
 		Routes: e.routes, Domains: cfg.Proxy.Domains, MaxForeignRoutes: cfg.Proxy.ForeignLimit(),
 		Home: cfg.Home, Failover: cfg.Failover, PrivateNetworks: cfg.PrivateNetworks, HomeNodes: cfg.HomeNodes,
-		ProbeMachines: cfg.ProbeMachines, NoProbes: cfg.NoProbes,
+		ProbeMachines: cfg.ProbeMachines, NoProbes: cfg.NoProbes, NotCounting: e.notCounting,
 		HomeTLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Node, identity.Gateway)),
 	})
 	if err != nil {
@@ -252,6 +254,8 @@ func (e *Edge) openTemplates() (_ io.Closer, err error) {
 	cfg.DNS = e.Addresses().DNS
 	cfg.DNSDomain = e.cfg.DNSDomain
 	cfg.Data = e.cfg.Data
+	cfg.CountKey = e.counts.key
+	cfg.Reloaded = e.counts.reloaded
 	if e.peers != nil {
 		cfg.ChallengeRelay = e.Addresses().Admin
 	}
@@ -335,6 +339,9 @@ func (e *Edge) Run(ctx context.Context) error {
 	}
 	if e.resolver != nil {
 		start(e.resolver.Run) // its answers do not depend on machines
+	}
+	if e.counts.source != nil {
+		start(e.counts.source.Run)
 	}
 	awaitNews := e.startGate(start)
 	e.catchUp(ctx)

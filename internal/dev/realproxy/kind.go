@@ -151,12 +151,16 @@ func (s *setup) nginx() {
 	if s.cfg.Program != "" { // other builds want the group nobody, which Debian lacks
 		user = "user nobody nogroup;\n"
 	}
+	log := "off"
+	if s.cfg.AccessLog {
+		log = s.AccessLog()
+	}
 	main := s.write("nginx.conf", user+`daemon off;
 pid pid;
 worker_rlimit_nofile 8192;
 events { worker_connections 8192; }
 http {
-    access_log off;
+    access_log `+log+`;
     client_body_temp_path temp;
     proxy_temp_path temp;
     fastcgi_temp_path temp;

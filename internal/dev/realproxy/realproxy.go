@@ -54,6 +54,7 @@ type Config struct {
 	Routes      config.Proxy
 	PrivateOnly bool   // Routes gets no public addresses
 	Program     string // path of another release of that proxy; empty for Kind.Program
+	AccessLog   bool   // that proxy has a log of its user in its usual format: see Host.AccessLog; not for Envoy
 }
 
 // Host is a host at the edge of a fleet: an edge, and the proxies that route by it. Not safe

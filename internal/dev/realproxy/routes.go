@@ -35,7 +35,7 @@ type Settings struct {
 // Settings returns the samples for one of RouteKinds.
 func (k Kind) Settings() Settings { return routeKinds[k].settings }
 
-// prepareRoutes fills in the empty public addresses and directories of h.Routes.
+// prepareRoutes fills in the empty addresses and directories of h.Routes.
 func (h *Host) prepareRoutes() error {
 	r := &h.Routes
 	if _, known := routeKinds[Kind(r.Kind)]; !known {
@@ -44,10 +44,26 @@ func (h *Host) prepareRoutes() error {
 	r.Certificates = cmp.Or(r.Certificates, filepath.Join(h.Dir, "certificates"))
 	r.Settings = cmp.Or(r.Settings, filepath.Join(h.Dir, "settings"))
 	err := errors.Join(os.MkdirAll(r.Certificates, 0o700), os.MkdirAll(r.Settings, 0o700))
+	switch Kind(r.Kind) {
+	case Envoy:
+	case HAProxy:
+		r.Count = cmp.Or(r.Count, filepath.Join(h.Dir, "count.sock"))
+	default:
+		err = errors.Join(err, pick(&r.Count))
+	}
 	if h.cfg.PrivateOnly {
 		return err
 	}
 	return errors.Join(err, pick(&r.HTTP), pick(&r.HTTPS), pick(&r.Health))
+}
+
+// AccessLog returns the file for Config.AccessLog. That of Caddy has only the site OwnCaddySite, and that of HAProxy has
+// its other output too.
+func (h *Host) AccessLog() string {
+	if Kind(h.Routes.Kind) == HAProxy {
+		return filepath.Join(h.Dir, h.Routes.Kind, "log")
+	}
+	return filepath.Join(h.Dir, h.Routes.Kind, "access.log")
 }
 
 // ProxyPID returns the main process of the first proxy.

@@ -11,6 +11,9 @@ import (
 
 var caddySettings = Settings{Ext: "caddy", Header: "header X-Setting yes\n", Broken: "no_such_directive yes\n"}
 
+// OwnCaddySite is the host of a site that answers 204, with Config.AccessLog.
+const OwnCaddySite = "own.test"
+
 // caddyfile leaves room for a test's own sites, in files NAME.site, and for options of all servers, in files
 // NAME.options. The sites ask no public CA.
 const caddyfile = `{
@@ -36,6 +39,9 @@ func (s *setup) caddyRoutes() {
 	_, httpPort, _ := net.SplitHostPort(s.Routes.HTTP)
 	_, httpsPort, _ := net.SplitHostPort(s.Routes.HTTPS)
 	file := s.write("Caddyfile", fmt.Sprintf(caddyfile, admin, cmp.Or(httpPort, "80"), cmp.Or(httpsPort, "443")))
+	if s.cfg.AccessLog {
+		s.write("own.site", fmt.Sprintf("http://%s {\n\tlog {\n\t\toutput file %s\n\t}\n\trespond 204\n}\n", OwnCaddySite, s.AccessLog()))
+	}
 	s.args = []string{"run", "--config", file}
 	s.env = []string{"XDG_CONFIG_HOME=" + s.dir, "XDG_DATA_HOME=" + s.dir}
 	s.ready = s.listens(admin)

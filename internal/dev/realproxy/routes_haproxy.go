@@ -13,7 +13,11 @@ func (s *setup) haproxyRoutes() {
 	if s.err = pick(&own); s.err != nil {
 		return
 	}
-	main := s.write("haproxy.cfg", "defaults\n  mode http\n  timeout client 1m\nfrontend own\n  bind "+own+"\n")
+	global := ""
+	if s.cfg.AccessLog {
+		global = "global\n  log stdout format raw local0\n"
+	}
+	main := s.write("haproxy.cfg", global+"defaults\n  mode http\n  timeout client 1m\nfrontend own\n  bind "+own+"\n")
 	routes := s.write("routes.cfg", "")
 	s.pidFile = filepath.Join(s.dir, "pid")
 	s.args = []string{"-W", "-db", "-n", maxConnections, "-f", main, "-f", routes, "-p", s.pidFile}

@@ -22,8 +22,11 @@ func (s *setup) traefikRoutes() {
 	s.err = errors.Join(s.err, os.MkdirAll(dynamic, 0o700))
 	static := proxyconfig.TraefikStatic(proxyconfig.Traefik{
 		HTTP: r.HTTP, HTTPS: r.HTTPS, Private: r.Private, ACME: r.ACME, Directory: dynamic, Storage: filepath.Join(s.dir, "acme.json"),
-		Balancers: backend.Proxy(r).Balancers(), Lifetime: backend.Proxy(r).Lifetime(), Health: r.Health,
+		Balancers: backend.Proxy(r).Balancers(), Lifetime: backend.Proxy(r).Lifetime(), Health: r.Health, Count: backend.Proxy(r).CountAt(),
 	})
+	if s.cfg.AccessLog {
+		static += "accessLog: {filePath: " + s.AccessLog() + "}\n"
+	}
 	s.args = []string{"--configFile=" + s.write("traefik.yml", static)}
 	s.env = []string{proxyconfig.TraefikEnvironment}
 	file := s.write("dynamic/firebreak.yml", "")

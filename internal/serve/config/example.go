@@ -50,7 +50,7 @@ func sample(role Role) File {
 		f.Metrics = Metrics{Listen: "0.0.0.0:7703", Advertise: "203.0.113.21:7703"}
 		f.Proxy = Proxy{
 			Kind: "nginx", HTTP: ":80", HTTPS: ":443", Private: "169.254.77.1:80", Domains: []string{"example.com"},
-			Certificates: "/etc/firebreak/certificates", Settings: "/etc/firebreak/routes", ACMEPeers: &[]string{"e2", "e3"},
+			Certificates: "/etc/firebreak/certificates", Settings: "/etc/firebreak/routes", ACMEPeers: &[]string{"e2", "e3"}, Count: "127.0.0.1:7704",
 		}
 		f.Templates = []Template{{
 			From: "/usr/share/firebreak/nginx.conf.tmpl", To: "/etc/nginx/conf.d/firebreak.conf", Check: "nginx -t", Reload: "sh /usr/share/firebreak/reload.sh HUP /run/nginx.pid", Timeout: "30s", MinInterval: "0s",

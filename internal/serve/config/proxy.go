@@ -31,7 +31,11 @@ type Proxy struct {
 	ReuseConnections bool      `toml:"reuse_connections" doc:"keep connections to machines open for further requests, which may then hang at a dead host"`
 	IdleTimeout      string    `toml:"idle_timeout,omitempty" doc:"how long a request or stream may pass no data, from 1s to 24h; empty means 15m"`
 	TrustedBalancers []string  `toml:"trusted_balancers,omitempty" doc:"IP addresses or CIDR ranges of balancers whose X-Forwarded-For, -Host and -Proto the proxy believes; for Traefik, run 'firebreak join' after a change"`
+	Count            string    `toml:"count,omitempty" doc:"where the proxy and the edge meet to count requests: a loopback IP:port, or for HAProxy the path of a unix socket; Envoy needs none; 'firebreak join' sets it unless it is off"`
 }
+
+// CountOff as Proxy.Count keeps 'firebreak join' from turning counting on.
+const CountOff = "off"
 
 // ProxyKinds returns the values of proxy.kind.
 func ProxyKinds() []string { return []string{"caddy", "traefik", "nginx", "haproxy", "envoy"} }
@@ -72,6 +76,7 @@ func (p Proxy) check(f *findings) {
 		f.add("proxy.max_foreign_routes", fmt.Errorf("%d: want 1 to %d, or 0 for the default", n, route.MaxOfRegion))
 	}
 	f.add("proxy.idle_timeout", checkIdleTimeout(p.IdleTimeout))
+	f.add("proxy.count", p.checkCount())
 	for _, balancer := range p.TrustedBalancers {
 		f.add("proxy.trusted_balancers", checkBalancer(balancer))
 	}
@@ -139,6 +144,24 @@ func (p Proxy) checkLifetime() error {
 		return errors.New("only Traefik must be told the lifetime of its certificates: remove this key")
 	case err != nil || d < time.Hour || d%time.Hour != 0:
 		return fmt.Errorf("%q: want whole hours, such as 24h", p.ACMELifetime)
+	}
+	return nil
+}
+
+func (p Proxy) checkCount() error {
+	const maxSocketPath = 97 // HAProxy binds a longer name first
+	at, err := netip.ParseAddrPort(p.Count)
+	switch {
+	case p.Count == "":
+	case p.Kind == "envoy":
+		return errors.New("envoy reports its requests by xDS: remove this key")
+	case p.Count == CountOff:
+	case p.Kind == "haproxy":
+		if checkProxyDirectory(p.Count) != nil || len(p.Count) > maxSocketPath {
+			return fmt.Errorf("%q: want off, or a short absolute path such as /run/haproxy-firebreak.sock", p.Count)
+		}
+	case err != nil || at.Port() == 0 || !at.Addr().IsLoopback() || at.Addr().Zone() != "":
+		return fmt.Errorf("%q: want off, or a loopback address such as 127.0.0.1:7704", p.Count)
 	}
 	return nil
 }

@@ -28,6 +28,15 @@ type Proxy struct {
 	ReuseConnections bool      // although requests may then hang at a dead host
 	IdleTimeout      string    // see Idle
 	TrustedBalancers []string  // see Balancers
+	Count            string    // see CountAt
+}
+
+// CountAt returns where the proxy and the edge meet to count requests, or "" if they do not count.
+func (p Proxy) CountAt() string {
+	if p.Count == "off" {
+		return ""
+	}
+	return p.Count
 }
 
 // IsPublic reports whether the proxy serves routes, and not only calls between apps.

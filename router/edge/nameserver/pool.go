@@ -126,6 +126,13 @@ func socketOf(label string) (_ netip.AddrPort, ok bool) {
 	return netip.AddrPortFrom(addr, uint16(port)), ok && err == nil
 }
 
+// SocketOfTarget returns the address and port in the host:port of a pool's SRV record, such as 10-0-0-1._ip.DOMAIN:80.
+func SocketOfTarget(target string) (_ netip.AddrPort, ok bool) {
+	label, rest, _ := strings.Cut(target, "."+addressLabel+".")
+	_, port, _ := strings.Cut(rest, ":")
+	return socketOf("not-" + label + "-" + port)
+}
+
 // appendAddressName is the targetName of pools.
 func (z *zone) appendAddressName(out []byte, t *endpoint.Target) []byte {
 	return append(appendLabel(appendLabel(out, labelOfAddress(t.Addr.Addr())), addressLabel), z.encoded...)

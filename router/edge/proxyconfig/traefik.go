@@ -10,6 +10,7 @@ import (
 // Traefik has what the static configuration of Traefik depends on.
 type Traefik struct {
 	HTTP, HTTPS, Health, Private, ACME string // as in the table [proxy]
+	Count                              string // as backend.Proxy.CountAt returns it
 	Directory                          string // has the output of the example traefik-routes
 	Storage                            string // the file in which Traefik keeps its certificates from ACME
 
@@ -50,7 +51,16 @@ providers:
 {{- if .Health}}
 ping: {manualRouting: true}
 {{- end}}
+{{- if .Count}}
+# The edge counts the requests and errors of each machine by these.
+metrics:
+  prometheus: {manualRouting: true, addEntryPointsLabels: false, addRoutersLabels: true, buckets: [1]}
+{{- end}}
 entryPoints:
+{{- with .Count}}
+  firebreak-count:
+    address: "{{.}}"
+{{- end}}
 {{- with .HTTP}}
   web:
     address: "{{.}}"

@@ -61,7 +61,9 @@ func (c *Caddy) Pools() *CaddyPools {
 				continue
 			}
 			name := backend.RouteLabel(r.Pattern)
-			c.pools.Files[strings.Replace(p.caddyPoolOf(r.Pattern), "${1}", r.Host, 1)] = filepath.Join(dir, name)
+			pool := strings.Replace(p.caddyPoolOf(r.Pattern), "${1}", r.Host, 1)
+			c.pools.Files[pool] = filepath.Join(dir, name)
+			p.counted(strings.ToLower(pool), r.App)
 			if r.Vacant() {
 				p.poolFiles[name] = ""
 				continue

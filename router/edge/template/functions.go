@@ -45,6 +45,9 @@ type pass struct {
 	attached  map[string]bool   // the names of its attachments
 	attaching bool              // it is rendering an attachment
 	poolFiles map[string]string // the texts of Caddy's pool files, by name; nil if it uses none
+
+	counter *Counting  // nil unless it has asked how to count
+	count   *countPlan // likewise
 }
 
 // snapshot keeps what the passes of one update have read from the catalog. So all parts of a
@@ -132,6 +135,8 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"privateSites": p.privateSites,
 		"certificates": p.certificates,
 		"proxy":        p.proxy,
+		"counting":     p.counting,
+		"counted":      p.counted,
 		"drained":      p.drained,
 		"caddyHas":     func(module string) (bool, error) { return p.caddyHas(ctx, module) },
 		"attachment":   p.attachment,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -37,6 +38,9 @@ type inputs struct {
 	orders   atomic.Pointer[acmeorder.Schedule] // nil unless Run serves a proxy with ACME; other goroutines read it
 	scanner  mention.Scanner
 	caddy    caddyModules
+
+	nginxLogs mention.LogScanner
+	count     atomic.Pointer[countPlan] // of the last rendering that has succeeded; other goroutines read it
 }
 
 type watchedApp struct {
@@ -78,6 +82,7 @@ func (in *inputs) render(ctx context.Context, from string, seen *snapshot) ([]by
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "template: "))
 	}
 	in.complete = true
+	in.count.Store(p.count)
 	return out.buffer.Bytes(), nil
 }
 
@@ -202,7 +207,12 @@ func (in *inputs) release(p *pass) {
 	}
 }
 
-func (in *inputs) close() { in.release(&pass{}) }
+func (in *inputs) close() {
+	in.release(&pass{})
+	if in.cfg.CountKey != "" {
+		_ = os.Remove(aliveLinkOf(in.to)) // another process may get this one's id
+	}
+}
 
 type limitedBuffer struct{ buffer bytes.Buffer }
 

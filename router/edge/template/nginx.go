@@ -1,10 +1,13 @@
 package template
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/mention"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
@@ -52,4 +55,43 @@ func nginxHeadersIn(text, module string) map[string]bool {
 		}
 	}
 	return set
+}
+
+// NginxLevel returns the block of nginx's configuration in which a further access_log leaves the user's own as it
+// is: "http" or "server". It returns "" if there is none. The patterns name nginx.conf, as for MentionedApps.
+func (c *Counting) NginxLevel(patterns ...string) string {
+	if c.nginxLevel == nil {
+		c.nginxLevel = new(c.findNginxLevel(patterns))
+	}
+	return *c.nginxLevel
+}
+
+func (c *Counting) findNginxLevel(patterns []string) string {
+	in := c.pass.inputs
+	logs := in.nginxLogs.AccessLogs(in.to, patterns)
+	c.pass.outdated = append(c.pass.outdated, func() bool { return logs != in.nginxLogs.AccessLogs(in.to, patterns) })
+	for dir := filepath.Dir(aliveLinkOf(in.to)); dir != "/" && os.Geteuid() == 0; dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil && info.Mode()&0o001 == 0 { // the workers of nginx are not root
+			c.obstruct("nginx cannot see that it runs: run 'chmod o+x %s', and restart the edge", dir)
+		}
+	}
+	switch logs {
+	case mention.LogsOn: // one in a server would replace the inherited ones
+		return "http"
+	case mention.LogsOff: // that turns off all of its block
+		return "server"
+	}
+	c.obstruct("counting would replace the default access log of nginx: write an access_log into the block http of the nginx.conf "+
+		"in or above %s, or 'access_log off;'", filepath.Dir(in.to))
+	return ""
+}
+
+// NginxNeedsLog reports whether the settings of a route replace the inherited access logs, so that its location
+// must name the edge's again.
+func (c *Counting) NginxNeedsLog(r Route) bool {
+	logs := mention.LogsIn(settings.NginxStatements(r.Settings))
+	if logs == mention.LogsOff {
+		c.obstruct("'access_log off' in the settings of %v also turns off counting there: write 'access_log /dev/null;' instead", r)
+	}
+	return logs == mention.LogsOn
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
@@ -90,6 +91,7 @@ func (t *target) setCurrent(written bool) {
 		t.metrics.unchanged.Inc()
 		return
 	}
+	wakeup.Send(t.cfg.Reloaded)
 	t.metrics.written.Inc()
 	t.cfg.Logger.Debug("template written", "to", t.To)
 }

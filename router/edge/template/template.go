@@ -69,6 +69,9 @@ type Config struct {
 
 	Data           string // the edge's data directory; empty for none
 	ChallengeRelay string // host:port to which Caddy passes unknown ACME challenges; empty for none
+	CountKey       string // the secret in the lines that the proxy logs to the edge; empty if the edge counts no requests
+
+	Reloaded chan<- struct{} // of size 1; gets a value when the proxy has taken a new file; may be nil
 }
 
 // Validate reports every problem of the paths in Templates.
@@ -107,6 +110,8 @@ type Renderer struct {
 	catalog *catalog.Client // nil for none
 	jobs    []*job
 	targets []*target // of all jobs
+
+	proxyKind string
 }
 
 // New returns a Renderer. It reads no template yet.
@@ -115,7 +120,7 @@ func New(cfg Config) (*Renderer, error) {
 		return nil, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	r, m := &Renderer{catalog: cfg.Catalog}, newMetrics(cfg.Metrics)
+	r, m := &Renderer{catalog: cfg.Catalog, proxyKind: cfg.Proxy.Kind}, newMetrics(cfg.Metrics)
 	for _, files := range byProxy(cfg.Templates) {
 		j := newJob(cfg, files, m)
 		r.jobs, r.targets = append(r.jobs, j), append(r.targets, j.targets...)

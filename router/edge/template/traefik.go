@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/proxycount"
 )
 
 // Traefik is the routes as the example traefik-routes needs them. Its parts have only plain fields,
@@ -23,23 +25,33 @@ type Traefik struct {
 	Middlewares    map[string]string // from settings files, by name, as JSON
 	RemovedHeaders []string
 	OrderMarker    string // a host name that Traefik must answer with status 418; empty for none
+
+	// Machines has the URLs of all pools' machines, by service. It is empty unless the template has called counting before.
+	Machines map[string]string
 }
 
 // TraefikPool is a pool with its machines.
 type TraefikPool struct {
 	Name, App, Protocol string
 	Endpoints           []Endpoint
-	Down                bool // always false; a template that a user has edited may read it
+	Machines            []TraefikMachine // the best ones; empty unless the template counts
+	Down                bool             // always false; a template that a user has edited may read it
+}
+
+// TraefikMachine is a machine as a service of its own, because Traefik counts requests by service.
+type TraefikMachine struct {
+	Service, URL string
+	Weight       int // in its pool
 }
 
 // TraefikRouter is a route that some public listener serves.
 type TraefikRouter struct {
-	Name, Pool  string // as in Route
-	Wildcard    bool
-	Down        bool     // as in TraefikPool
-	Orders      bool     // it needs the certificate resolver now
-	Secure      bool     // it is served with TLS
-	Middlewares []string // their names, in order
+	Name, Pool, App string // as in Route
+	Wildcard        bool
+	Down            bool     // as in TraefikPool
+	Orders          bool     // it needs the certificate resolver now
+	Secure          bool     // it is served with TLS
+	Middlewares     []string // their names, in order
 
 	// Rule excludes the URLs of longer routes. Traefik drops a router with a broken login, and no
 	// other one must then serve its URLs.
@@ -67,6 +79,9 @@ func (p *pass) traefik() (Traefik, error) {
 	proxy := p.inputs.cfg.Proxy
 	out := Traefik{Pools: traefikPools(pools), Private: traefikPools(private), Middlewares: map[string]string{}}
 	out.RemovedHeaders = traefikRemovals(proxy)
+	if p.count != nil {
+		out.countMachines(p)
+	}
 	if proxy.HTTP != "" {
 		out.Redirects = traefikRedirects(slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return !isSecure(s, proxy) }))
 	}
@@ -92,12 +107,34 @@ func (p *pass) traefik() (Traefik, error) {
 			}
 			rule := strings.Join(append([]string{host}, paths[r.PathRegexp()]...), " && ")
 			out.Routers = append(out.Routers, TraefikRouter{
-				Name: r.Name(), Pool: r.Pool(), Wildcard: s.Wildcard(),
+				Name: r.Name(), Pool: r.Pool(), App: r.App, Wildcard: s.Wildcard(),
 				Orders: p.routing.plan.Orders[s.Host] && !r.Closed, Secure: secure, Middlewares: names[r.Settings], Rule: rule,
 			})
 		}
 	}
 	return out, nil
+}
+
+// countMachines gives each machine a service. The pools of an app share those.
+func (t *Traefik) countMachines(p *pass) {
+	t.Machines = map[string]string{}
+	for i := range t.Pools {
+		pool := &t.Pools[i]
+		if len(pool.Endpoints) == 0 {
+			p.counted("firebreak-"+pool.Name, pool.App)
+		}
+		for _, e := range pool.Endpoints {
+			if e.Backup {
+				continue
+			}
+			m := TraefikMachine{URL: pool.Protocol + "://" + e.Address, Weight: e.Weight}
+			m.Service = "firebreak-machine-" + backend.SafeName(pool.App+" "+m.URL)
+			pool.Machines = append(pool.Machines, m)
+			t.Machines[m.Service] = m.URL
+			address, _ := netip.ParseAddrPort(e.Address) // it was printed from one
+			p.count.targets[m.Service] = proxycount.Target{App: pool.App, Machine: address}
+		}
+	}
 }
 
 // traefikRemovals keeps the headers that Traefik sets itself. It would not replace those of a balancer.

@@ -60,6 +60,11 @@ func (p *Plan) prepareCaddy(ctx context.Context) error {
 	if site := siteWithoutBraces(read(main)); site != "" {
 		return fmt.Errorf("%s can have only one site: put { and } around the lines below %q", main, site)
 	}
+	if p.proposesCount {
+		if err := p.checkCaddyCounts(ctx, main); err != nil {
+			p.leaveCountingOff(err)
+		}
+	}
 	p.account = p.unitUser(ctx)
 	// As root, the check would create log files that Caddy cannot write.
 	p.template.Check = "runuser -u " + p.account + " -- caddy validate --config " + main

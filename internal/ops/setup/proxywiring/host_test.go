@@ -44,6 +44,7 @@ func newHost(t *testing.T, proxy string) testHost {
 	must(t, os.CopyFS(dir+shareDir, os.DirFS("../../../../router/edge/proxyconfig/files")))
 	h.write(shareDir+"/edge-as-root.conf", "[Service]\nUser=root\n")
 	h.write("/bin/caddy version", "v2.11.2 h1:a")
+	h.write("/bin/caddy adapt", "{}")
 	h.write("/bin/systemctl cat", "nginx -f $CONFIG "+caddyfile)
 	if kinds[proxy].static != "" {
 		h.write("/bin/systemctl cat.fails", "")

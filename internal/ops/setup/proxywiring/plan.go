@@ -39,6 +39,8 @@ type Plan struct {
 	precheck string            // a shell command that checks the proxy without the routes
 	account  string            // the user that must be able to read the template's output
 	files    map[string]string // texts by path; the proxy reads them at its start
+
+	proposesCount bool // edge.toml has no proxy.count yet
 }
 
 // NewPlan checks that the proxy can be wired to the edge whose configuration file has this text.
@@ -57,6 +59,10 @@ func NewPlan(ctx context.Context, l installation.Layout, o Options, text []byte)
 	}
 	p := &Plan{Edge: new(*old), layout: l, kind: kinds[proxy.Kind], text: text, files: map[string]string{}}
 	p.Edge.Proxy = proxy
+	p.proposesCount = proxy.Count == ""
+	if p.proposesCount {
+		p.Edge.Proxy.Count = defaultCount(l, proxy.Kind)
+	}
 	p.template.From = l.SystemPath(shareDir, p.kind.template)
 	p.template.To = l.SystemPath(p.kind.output)
 	if err := p.findPrograms(); err != nil {

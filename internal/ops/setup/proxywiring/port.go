@@ -44,6 +44,9 @@ func (p *Plan) checkPorts(ctx context.Context) error {
 
 // collides reports whether a TCP listener is in the way of one of the proxy's.
 func collides(p config.Proxy, address string) bool {
+	if p.Kind == "traefik" && overlap(address, p.Count) {
+		return true
+	}
 	return overlap(address, p.HTTP) || overlap(address, p.HTTPS) || overlap(address, p.Health) || overlap(address, p.Private)
 }
 

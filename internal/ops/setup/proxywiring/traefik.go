@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
@@ -38,6 +39,7 @@ func (p *Plan) prepareTraefik(ctx context.Context) error {
 	wanted := proxyconfig.TraefikStatic(proxyconfig.Traefik{
 		HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, Health: proxy.Health, Private: proxy.Private, ACME: proxy.ACME, Lifetime: backend.Proxy(proxy).Lifetime(),
 		Directory: filepath.Dir(p.template.To), Storage: "/var/lib/traefik/acme.json", Balancers: backend.Proxy(proxy).Balancers(),
+		Count: backend.Proxy(proxy).CountAt(),
 	})
 	static := traefikStatic(p.layout)
 	if _, err := run(ctx, "systemctl", "cat", p.kind.unit); err != nil || isOurs(p.layout.SystemPath(p.kind.unitFile())) {
@@ -117,6 +119,9 @@ func (p *Plan) adoptTraefik(path, wanted string) error {
 	if proxy.Health != "" && !hasHealth {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the health URL does not answer until you add 'ping: {manualRouting: true}' and "+
 			"the entry point 'firebreak-health: {address: %q}' to %s, and restart Traefik", proxy.Health, path))
+	}
+	if err := checkTraefikCounts(path, static, proxy.Count); err != nil && proxy.Count != config.CountOff {
+		p.leaveCountingOff(err)
 	}
 	p.warnOfReadTimeouts(path, static)
 	return nil

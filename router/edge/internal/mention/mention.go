@@ -1,6 +1,8 @@
 // Package mention finds the apps to which a user's own configuration of nginx or HAProxy sends requests. It
 // looks for upstreams and backends with the name app_NAME, which the shipped templates define. The proxy
 // refuses its whole configuration if one of them is missing.
+//
+// It also finds the access logs of nginx, which the log to the edge must not replace.
 package mention
 
 import (
