@@ -11,6 +11,7 @@
 //	/lag        time from the first passing check after /pass to the next request of a user
 //	/hold       keeps it serving after SIGTERM, until /exit
 //	/exit       ends that
+//	/slow       is a request of a user that takes ?for=DURATION; with &early, its header is sent at once
 //	all others  are requests of users
 //
 // An answer to a user identifies the machine to package judge. Its body is a copy of the request's
@@ -53,6 +54,9 @@ func main() {
 	worker := flag.String("worker", "iad-1", "the machine's host")
 	id := flag.String("id", hostname, "the machine's id")
 	status := flag.Int("status", http.StatusOK, "status of the answers to users")
+	every := flag.Int64("every", 1, "give -status only to each Nth request of users, and 200 to the others")
+	delay := flag.Duration("delay", 0, "time before each answer to a user")
+	finish := flag.Duration("finish", time.Second, "time for open requests after the port has closed")
 	drain := flag.Duration("drain", 8*time.Second, "longest time to serve after SIGTERM; Docker kills after 10s")
 	probe := flag.String("probe", "", "URL to ask, instead of serving")
 	flag.Parse()
@@ -67,6 +71,8 @@ func main() {
 	m := &machine{
 		identity: judge.Machine{App: fleet.App(*app), Region: fleet.Region(*region), Worker: fleet.Worker(*worker), ID: fleet.MachineID(*id)},
 		status:   *status,
+		every:    *every,
+		delay:    *delay,
 		requests: make(chan struct{}, 1),
 		exit:     make(chan struct{}, 1),
 		stopping: func() bool { return told.Err() != nil },
@@ -83,7 +89,7 @@ func main() {
 	} else {
 		m.drain(*drain)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), *finish)
 	defer cancel()
 	_ = server.Shutdown(ctx) // a connection without a request may stay open
 }
@@ -91,6 +97,9 @@ func main() {
 type machine struct {
 	identity judge.Machine
 	status   int
+	every    int64
+	delay    time.Duration
+	served   atomic.Int64
 	stopping func() bool
 	requests chan struct{} // has a value after a user's request
 	held     atomic.Bool
@@ -104,6 +113,30 @@ type machine struct {
 
 func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(io.LimitReader(r.Body, 1<<10)) // the client compares it
+	if m.control(w, r) {
+		return
+	}
+	wakeup.Send(m.requests)
+	if len(body) == 0 {
+		body = fmt.Appendln(nil, m.identity.App, m.identity)
+	}
+	m.identity.Identify(w.Header())
+	if m.served.Add(1)%m.every == 0 {
+		w.WriteHeader(m.status)
+	}
+	delay := m.delay
+	if r.URL.Path == "/slow" {
+		delay, _ = time.ParseDuration(r.URL.Query().Get("for")) // the test notices a quick answer
+		if r.URL.Query().Has("early") {
+			_ = http.NewResponseController(w).Flush() // fails if the client has gone
+		}
+	}
+	time.Sleep(delay)
+	_, _ = w.Write(body) // fails if the client has gone
+}
+
+// control answers a request, unless it is a user's.
+func (m *machine) control(w http.ResponseWriter, r *http.Request) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch r.URL.Path {
@@ -125,14 +158,9 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if m.lag == 0 && !m.passed.IsZero() {
 			m.lag = time.Since(m.passed)
 		}
-		wakeup.Send(m.requests)
-		if len(body) == 0 {
-			body = fmt.Appendln(nil, m.identity.App, m.identity)
-		}
-		m.identity.Identify(w.Header())
-		w.WriteHeader(m.status)
-		_, _ = w.Write(body) // fails if the client has gone
+		return false
 	}
+	return true
 }
 
 // drain returns once users send no more requests.
