@@ -100,7 +100,7 @@ func (p *plan) publicSites(https string) (sites []envoyroute.Site) {
 			site.HTTPS = https
 		}
 		for _, r := range s.Parts {
-			out := envoyroute.Route{Path: r.Path, Rest: r.Rest, Pool: backend.PoolOf(r.Route), Closed: r.Vacant() || p.held[r.Of] || r.Settings.Err != nil}
+			out := envoyroute.Route{Path: r.Path, Rest: r.Rest, Pool: backend.PoolOf(r.Route), Vacant: r.Vacant(), Closed: p.held[r.Of] || r.Settings.Err != nil}
 			if t := p.settings[r.Settings.Text]; t != nil {
 				out.Settings = t.settings
 				out.Closed = out.Closed || t.err != nil

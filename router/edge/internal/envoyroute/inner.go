@@ -26,6 +26,9 @@ const (
 const (
 	privateSuffix = ".firebreak.internal"
 	challengePath = "/.well-known/acme-challenge"
+
+	// noCluster does not exist. Envoy answers 503 for it, and the listeners' log no-cluster reports the route's name.
+	noCluster = "firebreak.vacant"
 )
 
 // Site is a host name or wildcard, as in package route.
@@ -43,6 +46,7 @@ type Route struct {
 	Rest     string // a further path that follows in any letter case
 	Pool     backend.Pool
 	Closed   bool     // it answers 503
+	Vacant   bool     // it answers 503, which counts as an error of its app
 	Settings Settings // nil for none
 }
 
@@ -97,7 +101,11 @@ func (s Site) routes() (out []*routev3.Route) {
 	}
 	for _, r := range s.Routes {
 		next := reply(http.StatusServiceUnavailable, below(r.Path))
-		if !r.Closed {
+		switch {
+		case r.Vacant:
+			next = forward(r.Path, noCluster, nil)
+			next.Name = r.Pool.App
+		case !r.Closed:
 			next = forward(r.Path, ClusterOf(r.Pool), r.Settings)
 		}
 		if r.Rest != "" {

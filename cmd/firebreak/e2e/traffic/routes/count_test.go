@@ -36,10 +36,11 @@ func TestProxiesCountTheRequestsOfEachMachine(t *testing.T) {
 			_, err := w.node(home).Withdraw(t.Context(), &regionv1.WithdrawRequest{Ids: []string{c.last.Id}})
 			harness.Check(t, err)
 			t.Run("ABadMachineIsWorseAndAGoodOneIsNot", c.testVerdict)
+			c.http.await(t, c.to("last", "/"), "503") // early, because the router's figures follow slowly
 			if kind == realproxy.Envoy { // the others are counted by package proxycount
+				c.testEnvoyCounts(t)
 				return
 			}
-			c.http.await(t, c.to("last", "/"), "503") // early, because the router's figures follow slowly
 			t.Run("AnswersFailedTriesAndClientsThatLeave", c.testOutcomes)
 			t.Run("ARequestThatOutlastsAReload", c.testReload)
 			t.Run("TheUsersLogHasItsOwnLines", c.testUsersLog)
