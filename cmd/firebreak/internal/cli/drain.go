@@ -25,7 +25,9 @@ func drainCommand(e *env) *cobra.Command {
       drain ends if the machine is replaced, or stays stopped for a day. On its
       worker, NAME is short for the id NAME.WORKER.REGION.
     - A worker's machines get traffic only if their app has no other machine.
-      The worker's node must answer. --wait waits until the machines are gone.
+      The worker's node must answer. The command warns of apps that have no
+      healthy machine on the region's other workers. --wait waits until the
+      machines are gone.
     - A region's machines get traffic only if no other region can take it. The
       region need not answer, but a global node must. The command warns of apps
       that have no healthy machine elsewhere.

@@ -69,7 +69,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	// A worker that runs leaves only once its machines may go with it.
 	f.does("machine publish m1 --app web --address 10.0.0.1 --socket " + filepath.Join(f.hosts["w1"].dir, "s"))
 	f.sees(says("m1"), "machine list --node "+w2)
-	f.ends(exit.Failed, "leave w1", "1 machines", "--allow-shrink")
+	f.ends(exit.Failed, "leave w1", "1 machines", "--allow-shrink", "they go down there without iad/w1: web")
 	f.ends(exit.Failed, "leave w1 --wait 1s", "is draining", "1 machines")
 	f.ends(0, "leave w1 --allow-shrink", "iad/w1 has left; 1 machines were removed with it", "to revoke it: firebreak revoke", "still runs")
 	f.ends(0, "leave w1", "iad/w1 has left")

@@ -72,7 +72,8 @@ func workerDrainCommand(e *env) *cobra.Command {
 		Use: "drain", Short: "Send new traffic to other workers first", Args: cobra.NoArgs,
 		Long: `Drain the node's worker: every answer then lists its machines last, so that new
 traffic goes to other workers. If an app has no other machine, its machine on
-this worker continues to serve.
+this worker continues to serve. The command warns of apps that have no healthy
+machine on the region's other workers.
 
 Then hand each machine over: run 'firebreak machine takeover' on another worker,
 or publish a new machine there and withdraw this one. --wait prints how many
@@ -99,7 +100,12 @@ func workerUndrainCommand(e *env) *cobra.Command {
 }
 
 func remainingPrinter(p *printer) func(workeradmin.Remaining) error {
+	var warned []string
 	return func(r workeradmin.Remaining) error {
+		if len(r.Stranded) > 0 && !slices.Equal(r.Stranded, warned) {
+			warned = r.Stranded
+			p.note("%s", workeradmin.StrandedWarning(r.Worker, r.Stranded))
+		}
 		state := "gets traffic normally"
 		if r.Draining {
 			state = "is draining"
@@ -132,5 +138,6 @@ const drainJSON = `
 worker, draining |
 machines | number of machines that are still on the worker
 apps | number of remaining machines for each app
+stranded_apps | after a drain: its apps without a healthy machine on another worker of the region, if any
 unsaved | true if the change is in effect, but is lost if the node restarts before it can write again
 `

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
+	"github.com/firebreak-dev/firebreak/internal/ops/steer/workeradmin"
 	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -137,7 +138,7 @@ func (l leaver) check(ctx context.Context) (machines int, err error) {
 	if err != nil || l.Role != identity.Node || l.leavesWithoutRegion() {
 		return 0, err
 	}
-	machines, rows, err := l.count(ctx)
+	machines, rows, err := l.count(ctx, true)
 	switch {
 	case err != nil || l.cfg.AllowShrink:
 	case rows != "":
@@ -207,7 +208,7 @@ func (l leaver) strandedTokens(ctx context.Context) (ids []string) {
 func (l leaver) awaitMoves(ctx context.Context, waited *time.Duration) (err error) {
 	machines := l.machines
 	if machines > 0 && *waited > 0 {
-		if machines, _, err = l.count(ctx); err != nil {
+		if machines, _, err = l.count(ctx, false); err != nil {
 			return err
 		}
 	}
@@ -219,7 +220,7 @@ func (l leaver) awaitMoves(ctx context.Context, waited *time.Duration) (err erro
 			return err
 		}
 		told = machines
-		if machines, _, err = l.count(ctx); err != nil {
+		if machines, _, err = l.count(ctx, false); err != nil {
 			return err
 		}
 	}
@@ -259,8 +260,8 @@ func (l leaver) setDraining(ctx context.Context, draining bool) error {
 }
 
 // count asks the worker's region for its machines, and its rows in users' tables. It returns none if
-// the worker is its only node, and gone.
-func (l leaver) count(ctx context.Context) (machines int, rows string, _ error) {
+// the worker is its only node, and gone. With warn, it names the apps that the region would lose.
+func (l leaver) count(ctx context.Context, warn bool) (machines int, rows string, _ error) {
 	nodes := l.peers(client.Region)
 	if len(nodes) == 0 && !l.process.Answers {
 		return 0, "", nil
@@ -273,6 +274,12 @@ func (l leaver) count(ctx context.Context) (machines int, rows string, _ error) 
 			return err
 		}
 		machines = len(all)
+		if warn {
+			stranded, _ := workeradmin.Stranded(ctx, conn.Region(), all, l.leaving...) // the next call reports a node that fails
+			if len(stranded) > 0 {
+				l.cfg.Note("%s", workeradmin.StrandedWarning(l.path, stranded))
+			}
+		}
 		s, err := conn.Region().SchemaStatus(ctx, &regionpb.SchemaStatusRequest{Owner: l.Name})
 		rows = s.GetOwnedRows()
 		return err

@@ -99,7 +99,7 @@ func (l *leaver) local() *client.Client {
 // checkMachines finds the node's peers, and returns an error if its machines or rows may not go with it.
 func (l *leaver) checkMachines(ctx context.Context) error {
 	known, own := knownTo(l.file), renewal.AddressesOf(l.file).GetGrpc()
-	var gateways []string
+	var gateways, stranded []string
 	var rows string
 	machines := 0
 	look := func(ctx context.Context, conn *client.Conn) error {
@@ -118,7 +118,11 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 		}
 		rows = tables.GetOwnedRows()
 		all, err := machineadmin.DependingOn(ctx, conn.Region(), l.out.Name)
+		if err != nil {
+			return err
+		}
 		machines = len(all)
+		stranded, err = workeradmin.Stranded(ctx, conn.Region(), all, l.out.Name)
 		return err
 	}
 	c := l.local()
@@ -135,6 +139,9 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 		_ = l.askFirst(ctx, append([]string{installation.OwnGRPC(l.file)}, l.peers...), look) // the eviction checks again
 	}
 	l.out.Machines = uint64(machines)
+	if len(stranded) > 0 {
+		l.Note(workeradmin.StrandedWarning(l.path(), stranded))
+	}
 	if rows != "" && !l.AllowShrink {
 		return adminport.OwnsRows(l.path(), machines, rows)
 	}

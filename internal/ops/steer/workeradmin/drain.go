@@ -20,6 +20,8 @@ type Remaining struct {
 	Machines int            `json:"machines"` // remaining machines of the worker
 	Apps     map[string]int `json:"apps"`     // remaining machines by app
 	Unsaved  bool           `json:"unsaved,omitempty"`
+
+	Stranded []string `json:"stranded_apps,omitempty"` // while it drains: see Stranded
 }
 
 // drainEvery is the interval at which Drain counts the remaining machines.
@@ -76,12 +78,12 @@ func countUntilEmpty(ctx context.Context, n regionpb.RegionServiceClient, cfg Dr
 		if err != nil {
 			return err
 		}
-		now := Remaining{s.GetNode(), !cfg.Undo, len(left), map[string]int{}, unsaved}
+		now := Remaining{Worker: s.GetNode(), Draining: !cfg.Undo, Machines: len(left), Apps: map[string]int{}, Unsaved: unsaved}
 		for _, m := range left {
 			now.Apps[m.App]++
 		}
 		if now.Machines != last {
-			if err := cfg.Report(now); err != nil {
+			if err := report(ctx, n, cfg, now, left); err != nil {
 				return err
 			}
 		}
@@ -96,4 +98,13 @@ func countUntilEmpty(ctx context.Context, n regionpb.RegionServiceClient, cfg Dr
 			return err
 		}
 	}
+}
+
+func report(ctx context.Context, n regionpb.RegionServiceClient, cfg DrainConfig, r Remaining, left []machineadmin.Machine) (err error) {
+	if r.Draining {
+		if r.Stranded, err = Stranded(ctx, n, left, r.Worker); err != nil {
+			return fmt.Errorf("worker %s is draining, but cannot tell which apps depend on it: %w", r.Worker, err)
+		}
+	}
+	return cfg.Report(r)
 }
