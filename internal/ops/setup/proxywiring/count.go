@@ -9,19 +9,23 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/system/unitenv"
-	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
-// defaultCount returns the value of proxy.count for an edge without one.
-func defaultCount(l installation.Layout, name string) string {
-	switch name {
-	case "envoy": // it reports by xDS
-		return ""
-	case "haproxy":
-		return l.SystemPath("/run/haproxy-firebreak.sock")
+// proposeCount gives proxy.count its default, unless it has a value.
+func (p *Plan) proposeCount() {
+	const address = "127.0.0.1:7704"
+	proxy := &p.Edge.Proxy
+	switch {
+	case proxy.Count != "" || proxy.Kind == "envoy": // Envoy reports by xDS
+	case proxy.Kind == "haproxy":
+		proxy.Count = p.layout.SystemPath("/run/haproxy-firebreak.sock")
+	case proxy.Kind != "traefik" && p.enforcesSELinux():
+		p.leaveCountingOff(fmt.Errorf("SELinux may hide the edge's process from %s: if your policy shows it, set proxy.count = %q", proxy.Kind, address))
+	default:
+		proxy.Count = address
+		p.proposesCount = true
 	}
-	return "127.0.0.1:7704"
 }
 
 // leaveCountingOff takes the default of proxy.count back, so that the next run tries again.

@@ -58,3 +58,17 @@ func TestCaddyDoesNotCountBesideALogOfAllRequests(t *testing.T) {
 		t.Errorf("got %q with the warnings %q", p.Edge.Proxy.Count, p.Warnings)
 	}
 }
+
+func TestUnderSELinuxNginxCountsOnlyOnRequest(t *testing.T) {
+	h := newHost(t, "nginx")
+	h.write(selinuxDir+"/enforce", "1")
+	p := h.wire(Options{Kind: "nginx"})
+	printed := regexp.MustCompile(`set proxy.(count = "127[^"]*")`).FindStringSubmatch(strings.Join(p.Warnings, "\n"))
+	if p.Edge.Proxy.Count != "" || printed == nil {
+		t.Fatalf("got %q with the warnings %q", p.Edge.Proxy.Count, p.Warnings)
+	}
+	h.write("/edge.toml", strings.Replace(h.read("/edge.toml"), "[proxy]\nkind", "[proxy]\n"+printed[1]+"\nkind", 1))
+	if p := h.wire(Options{Kind: "nginx"}); p.Edge.Proxy.Count == "" || len(p.Warnings) > 0 {
+		t.Errorf("got %q with the warnings %q", p.Edge.Proxy.Count, p.Warnings)
+	}
+}

@@ -40,7 +40,7 @@ type Plan struct {
 	account  string            // the user that must be able to read the template's output
 	files    map[string]string // texts by path; the proxy reads them at its start
 
-	proposesCount bool // edge.toml has no proxy.count yet
+	proposesCount bool // the plan adds an address as proxy.count
 }
 
 // NewPlan checks that the proxy can be wired to the edge whose configuration file has this text.
@@ -59,10 +59,7 @@ func NewPlan(ctx context.Context, l installation.Layout, o Options, text []byte)
 	}
 	p := &Plan{Edge: new(*old), layout: l, kind: kinds[proxy.Kind], text: text, files: map[string]string{}}
 	p.Edge.Proxy = proxy
-	p.proposesCount = proxy.Count == ""
-	if p.proposesCount {
-		p.Edge.Proxy.Count = defaultCount(l, proxy.Kind)
-	}
+	p.proposeCount()
 	p.template.From = l.SystemPath(shareDir, p.kind.template)
 	p.template.To = l.SystemPath(p.kind.output)
 	if err := p.findPrograms(); err != nil {
