@@ -18,6 +18,7 @@ const (
 	ofA       = "web+a.test/http/http"
 	ofB       = "web+b.test/http/http"
 	ofStaging = "web+staging.test/http/http"
+	vacant    = "firebreak.vacant" // no such cluster exists, so Envoy answers 503
 )
 
 func naming(region, address string, hosts ...string) routertest.Machine {
@@ -90,7 +91,7 @@ func TestNoClusterOfProductionEverHasAStagingMachine(t *testing.T) {
 			e.awaitRoutes("a.test="+ofA+suffix, "staging.test="+ofStaging+suffix)
 			r.Set("web", production(), staging(), naming(region, "10.0.0.3"))
 			r.Set("web", staging(), naming(region, "10.0.0.3"))
-			e.awaitRoutes("a.test=503", "staging.test="+ofStaging+suffix)
+			e.awaitRoutes("a.test="+vacant, "staging.test="+ofStaging+suffix)
 			r.Set("web", production(), staging(), naming(region, "10.0.0.3"))
 			e.awaitRoutes("a.test="+ofA+suffix, "staging.test="+ofStaging+suffix)
 		})
@@ -111,5 +112,5 @@ func TestAHostKeepsItsMachineWhileOtherLabelsChange(t *testing.T) {
 	r.Set("web", naming("iad", "10.0.0.1", "a.test", "b.test"), staging)
 	e.awaitRoutes("a.test="+ofA, "b.test="+ofB, "staging.test="+ofStaging)
 	r.Set("web", naming("iad", "10.0.0.1", "b.test"), staging)
-	e.awaitRoutes("a.test=503", "b.test="+ofB, "staging.test="+ofStaging)
+	e.awaitRoutes("a.test="+vacant, "b.test="+ofB, "staging.test="+ofStaging)
 }
