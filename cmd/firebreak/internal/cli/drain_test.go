@@ -120,6 +120,16 @@ func TestADrainWarnsOfAppsThatNoOtherRegionCanServe(t *testing.T) {
 	me.tries(verbCase{"drain iad", 0, "so they go down if you shut iad down: db\n"})
 }
 
+func TestADrainWarnsOfAppsThatNoOtherWorkerCanServe(t *testing.T) {
+	s, me := verbFleet(t)
+	s.workers["iad"].says("publish db1 --app db --address 10.0.0.3", 0)
+	me.tries(
+		verbCase{"drain iad-1", 0, "so they go down there without iad-1: db, web\n"},
+		verbCase{"drain iad-1 --json", 0, `"stranded_apps":["db","web"]`},
+		verbCase{"undrain iad-1 --json", 0, `"apps":{"db":1,"web":1}}`},
+	)
+}
+
 func TestVerbsSayThatNoGlobalNodeAnswers(t *testing.T) {
 	f := newFleet(t)
 	g, stop := f.Global("g1")
