@@ -18,6 +18,7 @@ const (
 	minDeployRate   = 10                     // requests a second at each home
 	deployLookEvery = 250 * time.Millisecond // between two looks for a bad deploy
 	visitWithin     = 5 * time.Second        // for the answer to one request
+	visitAfterHeal  = 30 * time.Second       // only requests that succeed end the warning, and a router may look only every 15 s
 )
 
 // visitBadDeploy requests fault.DeployApp at each home's edge while a bad deploy lasts, so that the page
@@ -31,7 +32,7 @@ func (s *session) visitBadDeploy(ctx context.Context) error {
 		}
 		var visitors sync.WaitGroup
 		for _, e := range edges {
-			visitors.Go(func() { s.visitUntilHeal(ctx, e, rate) })
+			visitors.Go(func() { s.visitPastHeal(ctx, e, rate) })
 		}
 		visitors.Wait()
 	}
@@ -42,11 +43,15 @@ func (s *session) hasBadDeploy() bool {
 	return slices.ContainsFunc(s.faults.Active(), func(c fault.Command) bool { return c.Kind == fault.BadDeploy })
 }
 
-func (s *session) visitUntilHeal(ctx context.Context, e *visitor.Program, rate float64) {
+func (s *session) visitPastHeal(ctx context.Context, e *visitor.Program, rate float64) {
 	client := &http.Client{Transport: &http.Transport{}, Timeout: visitWithin}
 	defer client.CloseIdleConnections()
 	request := judge.Request{Host: string(fault.DeployApp), Client: client}
-	for limit := devfleet.Rate(time.Now(), rate); limit.Wait(ctx) == nil && s.hasBadDeploy(); {
+	brokenAt := time.Now()
+	for limit := devfleet.Rate(time.Now(), rate); limit.Wait(ctx) == nil && time.Since(brokenAt) < visitAfterHeal; {
+		if s.hasBadDeploy() {
+			brokenAt = time.Now()
+		}
 		if hasDeployApp(e) { // otherwise a healthy region would fail requests until its edge has heard of the app
 			_, _, _ = request.Do(ctx, e.Addr(), fault.DeployApp) // the edge counts the result
 		}

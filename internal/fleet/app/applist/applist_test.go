@@ -48,3 +48,19 @@ func TestTheWorstAppsComeFirstAndUnknownIsNeitherDownNorHealthy(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAppWhoseRequestsFailIsNotHealthy(t *testing.T) {
+	shared := &applist.List{Apps: []applist.App{
+		{Name: "db", Status: applist.Down}, {Name: "blog", Status: applist.Healthy}, {Name: "shop", Status: applist.Healthy},
+	}}
+	var got []string
+	for _, app := range shared.WithFailing(map[string]bool{"db": true, "shop": true}).Apps {
+		got = append(got, app.Name+" "+string(app.Status))
+	}
+	if diff := cmp.Diff([]string{"db down", "shop requests_fail", "blog healthy"}, got); diff != "" {
+		t.Error(diff)
+	}
+	if last := shared.Apps[2]; last.Name != "shop" || last.Status != applist.Healthy {
+		t.Errorf("the shared list has changed: %+v", shared.Apps)
+	}
+}
