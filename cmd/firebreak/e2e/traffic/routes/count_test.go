@@ -37,6 +37,7 @@ func TestProxiesCountTheRequestsOfEachMachine(t *testing.T) {
 			harness.Check(t, err)
 			t.Run("ABadMachineIsWorseAndAGoodOneIsNot", c.testVerdict)
 			c.http.await(t, c.to("last", "/"), "503") // early, because the router's figures follow slowly
+
 			if kind == realproxy.Envoy { // the others are counted by package proxycount
 				c.testEnvoyCounts(t)
 				return
