@@ -184,4 +184,5 @@
 //	trial      tries new rows, and withholds those that have killed the proxy
 //	homewatch  watches a node of the home
 //	probe      plans the probes, and keeps their results
+//	tally      counts the requests and errors of each machine
 package catalog

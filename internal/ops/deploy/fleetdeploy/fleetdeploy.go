@@ -195,7 +195,7 @@ func (h *Host) hasVerdict(match func(edgewait.Verdict) bool) bool {
 	return false
 }
 
-// takeBack returns the changed hosts to their earlier releases, the last one first.
+// takeBack returns the changed hosts to what they ran before, the last one first.
 func (r *run) takeBack(ctx context.Context, judged *Host) error {
 	var stuck []string
 	for _, h := range slices.Backward(r.hosts) {
