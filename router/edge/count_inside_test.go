@@ -24,7 +24,7 @@ func TestAnEdgeSaysWhyItDoesNotCount(t *testing.T) {
 	for _, c := range []struct{ kind, count, template, want string }{
 		{"", "", "", "DNS shows no requests"},
 		{"", "", "own", "only routes are counted"},
-		{"nginx", "", counting, "run 'firebreak join --proxy nginx'"}, // it has joined with release 0.6
+		{"nginx", "", counting, "run 'firebreak join --proxy nginx'"},
 		{"nginx", "off", counting, "proxy.count is off"},
 		{"nginx", busy.LocalAddr().String(), counting, "a free port"},
 		{"caddy", "127.0.0.1:0", "own", "--example caddy-routes"},

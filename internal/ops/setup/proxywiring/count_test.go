@@ -20,7 +20,7 @@ func TestJoiningAgainTurnsCountingOnUnlessItIsOff(t *testing.T) {
 			if got := h.wire(o).Edge.Proxy.Count; got != config.CountOff || strings.Contains(h.read(kinds["traefik"].static), "metrics") {
 				t.Errorf("counting was off, and is now %q", got)
 			}
-			h.write("/edge.toml", countKey.ReplaceAllString(h.read("/edge.toml"), "")) // as in release 0.6
+			h.write("/edge.toml", countKey.ReplaceAllString(h.read("/edge.toml"), ""))
 			if p := h.wire(o); want == "" || p.Edge.Proxy.Count != want || len(p.Warnings) > 0 {
 				t.Errorf("got %q with the warnings %q, want %q", p.Edge.Proxy.Count, p.Warnings, want)
 			}

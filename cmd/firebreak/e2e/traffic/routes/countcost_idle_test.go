@@ -1,4 +1,4 @@
-//go:build integration && idle
+//go:build idle
 
 package routes
 
