@@ -36,7 +36,7 @@ func (p *Project) Recreate(ctx context.Context, k Kept, r Release, existing Cont
 	err := decoder.Decode(&o)
 	labels, ok := o.Config["Labels"].(map[string]any)
 	if err != nil || !ok {
-		return fmt.Errorf("the earlier release of %s is damaged: deploy it by its tag", k.Service)
+		return fmt.Errorf("the kept release of %s is damaged: deploy it by its tag", k.Service)
 	}
 	if p.imageID(ctx, fmt.Sprint(o.Config["Image"])) != o.Image { // its tag has moved
 		o.Config["Image"] = k.tag()

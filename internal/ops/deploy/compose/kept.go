@@ -17,7 +17,7 @@ const (
 	releaseFile = "release.json"
 )
 
-// Kept is an earlier release of a service. It is three things in Docker:
+// Kept is the release of a service that a deploy has replaced. It is three things in Docker:
 //
 //   - A volume with one file of mode 0600. Labels are no place for secrets, because monitoring exports them.
 //   - A tag, which holds the image against 'docker image prune', and when its own tag moves.
@@ -106,7 +106,7 @@ func (r Release) IsOf(c Container) bool {
 // CheckKept returns an error if a kept release has lost its image.
 func (p *Project) CheckKept(ctx context.Context, k Kept) error {
 	if p.imageID(ctx, k.tag()) == "" {
-		return fmt.Errorf("the image of the earlier release of %s has been removed: pull it, and deploy it by its tag", k.Service)
+		return fmt.Errorf("the image of the kept release of %s has been removed: pull it, and deploy it by its tag", k.Service)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (p *Project) ReadKept(ctx context.Context, k Kept) (r Release, err error) {
 	}
 	f, err := p.readFile(ctx, k.Name, keptDir+"/"+releaseFile)
 	if err := cmp.Or(err, json.Unmarshal(f.Data, &r)); err != nil {
-		return r, fmt.Errorf("read the earlier release of %s: %w: deploy it by its tag", k.Service, err)
+		return r, fmt.Errorf("read the kept release of %s: %w: deploy it by its tag", k.Service, err)
 	}
 	return r, nil
 }

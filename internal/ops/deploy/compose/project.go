@@ -128,7 +128,7 @@ func (p *Project) HasChanged(ctx context.Context, s Service, running Containers)
 	if err != nil {
 		return false, err
 	}
-	// Older releases leave env_file out of that hash, but not out of the hash of the resolved project.
+	// Compose 2.26 leaves env_file out of that hash, but not out of the hash of the resolved project.
 	more, _ := p.docker.Run(ctx, Command{Args: []string{"compose", "--file", "-", "config", "--hash", s.Name}, Input: p.resolved})
 	current := strings.Fields(string(hashes) + " " + string(more))
 	image := p.imageID(ctx, s.Image)

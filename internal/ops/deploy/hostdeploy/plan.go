@@ -125,11 +125,11 @@ func (d *deployer) planRollback(ctx context.Context) (steps []step, err error) {
 	}
 	for _, name := range d.Services {
 		if !slices.ContainsFunc(kept, func(k compose.Kept) bool { return k.Service == name }) {
-			return nil, fmt.Errorf("no deploy on this worker has kept an earlier release of %s: deploy it by its tag", name)
+			return nil, fmt.Errorf("no deploy on this worker has kept a release of %s: deploy it by its tag", name)
 		}
 	}
 	if len(kept) == 0 {
-		return nil, fmt.Errorf("no deploy on this worker has kept an earlier release of %s: deploy it by its tag", d.project.Name)
+		return nil, fmt.Errorf("no deploy on this worker has kept a release of %s: deploy it by its tag", d.project.Name)
 	}
 	for _, k := range slices.Backward(kept) {
 		ofLastDeploy := len(d.Services) == 0 && k.Run.Equal(kept[len(kept)-1].Run)

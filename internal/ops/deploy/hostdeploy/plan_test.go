@@ -159,7 +159,7 @@ func TestARollbackNeedsNeitherTheTagNorTheFile(t *testing.T) {
 	onHost(t, func(h *host) {
 		const secret = `, "secrets": [{"source": "key"}]`
 		h.runs("web", "v1", web+secret+`, "environment": {"PASSWORD": "old"}`)
-		h.deploy(Request{Rollback: true}).fails("no deploy on this worker has kept an earlier release of shop")
+		h.deploy(Request{Rollback: true}).fails("no deploy on this worker has kept a release of shop")
 		h.define("web", "v2", web+secret+`, "environment": {"PASSWORD": "new"}, "scale": 2`)
 		h.deploy(named("web")).succeeds()
 		if again := h.deploy(named("web")).succeeds(); len(again.result.Changed) > 0 {
@@ -171,13 +171,13 @@ func TestARollbackNeedsNeitherTheTagNorTheFile(t *testing.T) {
 
 		h.lacksVariable = true
 		h.boxes = slices.DeleteFunc(h.boxes, func(b *box) bool { return b.status != "running" }) // docker container prune
-		h.deploy(Request{Rollback: true, Services: []string{"api"}}).fails("earlier release of api")
+		h.deploy(Request{Rollback: true, Services: []string{"api"}}).fails("kept a release of api")
 		h.deploy(Request{Rollback: true}).succeeds("undoes no migration")
 		h.has("web", "v1")
 		if b := h.of("web")[0]; fmt.Sprint(b.env, b.files) != "map[PASSWORD:old] map[/run/secrets/key:key of v1]" {
 			h.t.Errorf("the container is %+v", *b)
 		}
-		h.deploy(Request{Rollback: true}).succeeds("already runs the earlier release")
+		h.deploy(Request{Rollback: true}).succeeds("already runs the kept release")
 		h.did("")
 
 		clear(h.images)

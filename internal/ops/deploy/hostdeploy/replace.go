@@ -89,7 +89,7 @@ func (d *deployer) replaceFromKept(ctx context.Context, k compose.Kept) error {
 		return err
 	}
 	if _, others := r.old.Split(kept.IsOf); len(r.old) > 0 && len(others) == 0 {
-		r.say("already runs the earlier release")
+		r.say("already runs the kept release")
 		return nil
 	}
 	r.say("returning to the release that ran until %s; %s", k.Run.UTC().Format("2006-01-02 15:04 MST"), undoesNoMigration)

@@ -131,7 +131,7 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush() // fails if the client has gone
 		}
 	}
-	time.Sleep(delay)
+	<-time.After(delay)
 	_, _ = w.Write(body) // fails if the client has gone
 }
 

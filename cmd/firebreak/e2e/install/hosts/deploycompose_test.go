@@ -55,7 +55,7 @@ secrets: {key: {environment: SECRET}}
 		}
 		d.inProject("docker image prune --all --force; docker system prune --force")
 		d.command("firebreak deploy --rollback --pause 2", 0, "undoes no migration")
-		d.changesNothing(func() { d.command("firebreak deploy --rollback web", 0, "already runs the earlier release") })
+		d.changesNothing(func() { d.command("firebreak deploy --rollback web", 0, "already runs the kept release") })
 	})
 	if got := d.inProject(describe); got != first {
 		d.t.Errorf("after the rollback:\n%s\nat first:\n%s", got, first)
