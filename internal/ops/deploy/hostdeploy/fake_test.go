@@ -242,12 +242,15 @@ func (p *process) uncounted(context.Context, []string) ([]edgewait.Reason, error
 	return p.notCounted, nil
 }
 
-func (p *process) judge(names []string) judge { return &fakeJudge{host: p.host, name: names[0]} }
+func (p *process) judge(names []string) judge {
+	return &fakeJudge{host: p.host, name: names[0], since: len(p.events)}
+}
 
-// fakeJudge finds the release "500" worse at once, and "late-500" once an old container is drained.
+// fakeJudge finds the release "500" worse at once, and "late-500" once the deploy has drained a container.
 type fakeJudge struct {
 	*host
 	name  string
+	since int // the events before it
 	worse bool
 }
 
@@ -255,7 +258,7 @@ func (j *fakeJudge) Run(ctx context.Context) error {
 	for backoff.Wait(ctx, 900*time.Millisecond) == nil {
 		j.mu.Lock()
 		b := j.find(j.name)
-		late := slices.ContainsFunc(j.boxes, func(b *box) bool { return b.drained })
+		late := slices.ContainsFunc(j.events[j.since:], func(e string) bool { return strings.HasPrefix(e, "drain") })
 		j.worse = b != nil && (b.image == "500" || b.image == "late-500" && late)
 		j.mu.Unlock()
 		if j.worse {

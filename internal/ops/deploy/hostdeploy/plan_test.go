@@ -132,7 +132,7 @@ func TestWithoutANameOnlyWhatHasChangedIsDeployed(t *testing.T) {
 		h.define("jobs", "v1", `"environment": {"A": "b"}`)
 		h.define("api", "v1", web)
 		h.define("job", "completes", "")
-		if p := h.deploy(Request{}).succeeds("no other healthy machine"); fmt.Sprint(p.result.Changed) != "[api job jobs]" {
+		if p := h.deploy(Request{}).succeeds("no other healthy machine", "cache: has not changed", "web: has not changed"); fmt.Sprint(p.result.Changed) != "[api job jobs]" {
 			h.t.Error(p.result.Changed, p.output)
 		}
 		h.has("api", "v1")
