@@ -76,7 +76,9 @@ func TestOneCommandDeploysAFleet(t *testing.T) {
 	d.underTraffic(func() { deploy(command+" --rollback", 4, 0) })
 	expectRelease("v1", "v1 v2", "v1", "v1")
 
-	results := d.sendTraffic(50, func() { deploy(strings.Replace(command, "TAG=v2", "TAG=v3", 1), 1, 2, "worse at root@b1", "taken-back") })
+	results := d.sendTraffic(50, func() {
+		deploy(strings.Replace(command, "TAG=v2", "TAG=v3", 1), 1, 2, "worse at root@b1", "taken-back")
+	})
 	must(t, results.Where(through(d.iad.region)).Check())
 	if failed := results.Count().Failed; failed > 20 {
 		t.Errorf("%d requests have failed", failed)
