@@ -33,7 +33,8 @@ var requestsFailRow = Row{
 		"Only edges outside {far_region} have counted this, so the network may be at fault.",
 	},
 	Steps: []Step{
-		{Text: "If you have just deployed {release}, take it back. After a deploy by Firebreak, run this in the Compose project on each host", Command: firebreak("deploy", "--rollback")},
+		{Text: "If {release} still runs, take it back. After a deploy by Firebreak, run this in the Compose project on each of its hosts", Command: firebreak("deploy", "--rollback")},
+		{Text: "After any other deploy, stop the machines of {release}, or take their traffic away with 'firebreak machine drain NAME'."},
 		{Text: "Read the logs of {app}. Machines that pass their checks keep their traffic, even if they answer with errors."},
 		explainApp,
 	},

@@ -64,7 +64,7 @@ reach, and then exits with 4.`,
 	f.BoolVar(&req.Check, "check", false, "change nothing, and only refuse what a deploy would refuse")
 	f.BoolVar(&req.NoTrial, "no-trial", false, "give the new containers their full share at once, and judge no request")
 	f.BoolVar(&req.NoMigrate, "no-migrate", false, "run no one-shot dependency, since another host has done that")
-	f.BoolVar(&req.ShareVolumes, "share-volumes", false, "let old and new containers write to the same volumes; never for a database")
+	f.StringSliceVar(&req.ShareVolumes, "share-volumes", nil, "let old and new containers of this `SERVICE` write to the same volumes; never for a database")
 	f.BoolVar(&req.Ready, "ready", false, "ask no edge, and only wait until the new containers are healthy")
 	f.StringArrayVar(&req.IgnoredEdges, "ignore-edge", nil, "do not wait for the edge with this `NAME`; repeatable")
 	f.Var(secondsFlag{&req.Timeout}, "timeout", "limit of each wait for containers or edges")

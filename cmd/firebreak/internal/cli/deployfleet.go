@@ -29,11 +29,14 @@ func (f *fleetFlags) add(c *cobra.Command) {
 // request returns the deploy of req on all hosts.
 func (f *fleetFlags) request(req hostdeploy.Request) fleetdeploy.Request {
 	flags := []string{"--timeout=" + req.Timeout.String(), "--pause=" + req.Pause.String(), "--drain-timeout=" + req.DrainTimeout.String()}
-	switches := map[string]bool{"--no-trial": req.NoTrial, "--no-migrate": req.NoMigrate, "--share-volumes": req.ShareVolumes, "--ready": req.Ready}
+	switches := map[string]bool{"--no-trial": req.NoTrial, "--no-migrate": req.NoMigrate, "--ready": req.Ready}
 	for _, name := range slices.Sorted(maps.Keys(switches)) {
 		if switches[name] {
 			flags = append(flags, name)
 		}
+	}
+	for _, service := range req.ShareVolumes {
+		flags = append(flags, "--share-volumes="+service)
 	}
 	for _, edge := range req.IgnoredEdges {
 		flags = append(flags, "--ignore-edge="+edge)

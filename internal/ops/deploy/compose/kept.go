@@ -17,7 +17,8 @@ const (
 	releaseFile = "release.json"
 )
 
-// Kept is the release of a service that a deploy has replaced. It is three things in Docker:
+// Kept is the release of a service that ran when its last deploy began, even if that deploy went back. So a
+// rollback never undoes two deploys. It is three things in Docker:
 //
 //   - A volume with one file of mode 0600. Labels are no place for secrets, because monitoring exports them.
 //   - A tag, which holds the image against 'docker image prune', and when its own tag moves.
@@ -101,6 +102,13 @@ func (p *Project) KeptReleases(ctx context.Context) (kept []Kept, err error) {
 func (r Release) IsOf(c Container) bool {
 	var kept Container
 	return json.Unmarshal(r.Container, &kept) == nil && kept.SameRelease(c)
+}
+
+// Image returns the name that the release's image had.
+func (r Release) Image() string {
+	var kept Container
+	_ = json.Unmarshal(r.Container, &kept) // Recreate reports a damaged one
+	return kept.Config.Image
 }
 
 // CheckKept returns an error if a kept release has lost its image.

@@ -15,29 +15,33 @@ type Note struct {
 	Service string
 	Old     []string // ids of the containers that ran before; all others are new
 	Drained []string // names of the old ones that somebody else had drained
-
-	// The kept release that counts once the replacement is undone, and once it is finished. Empty means none.
-	KeptBefore, KeptAfter string
-
-	Committed bool // the old containers may have been told to stop
+	Kept    string   // the name of the kept release that stays; empty for none
+	Stage   Stage
 }
 
-func (p *Project) noteName(service string, committed bool) string {
-	if committed {
-		return "firebreak-deploy." + p.Name + "." + service + ".committed"
-	}
-	return "firebreak-deploy." + p.Name + "." + service + ".begun"
+// Stage is how far a replacement has come.
+type Stage int
+
+// The stages.
+const (
+	Begun     Stage = iota
+	Prepared        // the old release is kept, and the new containers may have started
+	Committed       // the old containers may have been told to stop
+)
+
+func (p *Project) noteName(service string, stage Stage) string {
+	return fmt.Sprintf("firebreak-deploy.%s.%s.%d", p.Name, service, stage)
 }
 
-// WriteNote stores a note. A committed one hides the one before it.
+// WriteNote stores a note. It hides those of earlier stages.
 func (p *Project) WriteNote(ctx context.Context, n Note) error {
 	text, _ := json.Marshal(n) // cannot fail for these types
-	return p.do(ctx, "volume", "create", "--label", noteLabel+"="+p.Name, "--label", noteLabel+".json="+string(text), p.noteName(n.Service, n.Committed))
+	return p.do(ctx, "volume", "create", "--label", noteLabel+"="+p.Name, "--label", noteLabel+".json="+string(text), p.noteName(n.Service, n.Stage))
 }
 
-// DropNote removes a service's notes. The committed one goes last.
+// DropNote removes a service's notes. The latest goes last.
 func (p *Project) DropNote(ctx context.Context, service string) error {
-	return p.do(ctx, "volume", "rm", "--force", p.noteName(service, false), p.noteName(service, true))
+	return p.do(ctx, "volume", "rm", "--force", p.noteName(service, Begun), p.noteName(service, Prepared), p.noteName(service, Committed))
 }
 
 // Notes returns the latest note of each service whose replacement has not ended.
@@ -51,7 +55,7 @@ func (p *Project) Notes(ctx context.Context) (notes []Note, err error) {
 		switch i := slices.IndexFunc(notes, func(other Note) bool { return other.Service == n.Service }); {
 		case i < 0:
 			notes = append(notes, n)
-		case n.Committed:
+		case n.Stage > notes[i].Stage:
 			notes[i] = n
 		}
 	}

@@ -129,13 +129,30 @@ func (p *Project) HasChanged(ctx context.Context, s Service, running Containers)
 		return false, err
 	}
 	// Compose 2.26 leaves env_file out of that hash, but not out of the hash of the resolved project.
-	more, _ := p.docker.Run(ctx, Command{Args: []string{"compose", "--file", "-", "config", "--hash", s.Name}, Input: p.resolved})
-	current := strings.Fields(string(hashes) + " " + string(more))
+	// It also hashes depends_on, unless a container is created with --no-deps, as ours are.
+	current := strings.Fields(string(hashes))
+	for _, project := range [][]byte{p.resolved, withoutDependencies(p.resolved, s.Name)} {
+		more, _ := p.docker.Run(ctx, Command{Args: []string{"compose", "--file", "-", "config", "--hash", s.Name}, Input: project})
+		current = append(current, strings.Fields(string(more))...)
+	}
 	image := p.imageID(ctx, s.Image)
 	differs := func(c Container) bool {
 		return c.Image != image || !slices.Contains(current, c.Config.Labels[hashLabel])
 	}
 	return slices.ContainsFunc(running, differs) || s.Copies(len(running)) != len(running), nil
+}
+
+// withoutDependencies returns a resolved project in which a service lacks its depends_on.
+func withoutDependencies(resolved []byte, service string) []byte {
+	var project map[string]json.RawMessage
+	var services map[string]map[string]json.RawMessage
+	if json.Unmarshal(resolved, &project) != nil || json.Unmarshal(project["services"], &services) != nil {
+		return resolved
+	}
+	delete(services[service], "depends_on")
+	project["services"], _ = json.Marshal(services) // both were JSON a moment ago
+	out, _ := json.Marshal(project)
+	return out
 }
 
 // imageID returns "" if the host lacks the image.

@@ -43,7 +43,7 @@ func (r *replacement) goBack(ctx context.Context, cause error) error {
 			r.showLog(ctx, r.note.Service, c)
 		}
 	}
-	if err := r.end(ctx, added, r.note.KeptBefore); err != nil {
+	if err := r.end(ctx, added); err != nil {
 		return failed(err)
 	}
 	all, err = r.project.Containers(ctx, r.note.Service)
@@ -108,14 +108,14 @@ func (r *replacement) endKilled(ctx context.Context) error {
 	r.old, r.new = all.Among(r.note.Old)
 	oldState := fitness(r.old, states)
 	newState := fitness(r.new, states)
-	winners, losers, kept := r.old, r.new, r.note.KeptBefore
-	finishes := r.note.Committed
+	winners, losers := r.old, r.new
+	finishes := r.note.Stage == compose.Committed
 	if newState != oldState {
 		finishes = newState > oldState
 	}
 	if finishes {
 		r.say("finishing an earlier deploy")
-		winners, losers, kept = r.new, r.old, r.note.KeptAfter
+		winners, losers = r.new, r.old
 		if len(r.new) > 0 && r.new[0].HasPort() {
 			if err := r.share(ctx, noLimit); err != nil {
 				return err
@@ -135,7 +135,7 @@ func (r *replacement) endKilled(ctx context.Context) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	return r.end(context.WithoutCancel(ctx), losers, kept)
+	return r.end(context.WithoutCancel(ctx), losers)
 }
 
 // fitness is 2 if one of the containers can take traffic, 1 if one runs at least, and otherwise 0.

@@ -42,7 +42,7 @@ func (b *box) MarshalJSON() ([]byte, error) {
 	}
 	return json.Marshal(object{
 		"Id": b.id, "Name": "/" + b.name, "Image": b.image, "RestartCount": b.restarts, "Mounts": b.mounts,
-		"State":      object{"Status": b.status, "Running": b.status == "running", "Pid": 7, "ExitCode": b.exit, "Health": object{"Status": b.health}},
+		"State":      object{"Status": b.status, "Running": b.status == "running", "Pid": 7 + b.restarts, "ExitCode": b.exit, "Health": object{"Status": b.health}},
 		"Config":     object{"Image": b.tag, "Labels": b.labels, "Env": b.env, "Hostname": b.id},
 		"HostConfig": object{"PortBindings": ports},
 	})

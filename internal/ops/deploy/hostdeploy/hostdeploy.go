@@ -30,13 +30,13 @@ import (
 type Request struct {
 	Services []string // none means those that have changed; for Rollback, those of the last deploy
 
-	Rollback     bool // deploy the kept releases
-	Check        bool // only refuse what would be refused
-	NoTrial      bool // set no share, and ask for no verdict
-	NoMigrate    bool // run no one-shot dependency
-	ShareVolumes bool // let old and new containers write to the same volumes
-	Ready        bool // ask no edge
+	Rollback  bool // deploy the kept releases
+	Check     bool // only refuse what would be refused
+	NoTrial   bool // set no share, and ask for no verdict
+	NoMigrate bool // run no one-shot dependency
+	Ready     bool // ask no edge
 
+	ShareVolumes []string // the services whose old and new containers may write to the same volumes
 	IgnoredEdges []string
 	Timeout      time.Duration // of each wait for containers or edges
 	Pause        time.Duration // for the edges that nobody asks

@@ -67,9 +67,9 @@ func (d *deployer) obstacle(s compose.Service, existing compose.Containers) erro
 			"move them to a service on which it depends with service_completed_successfully", s.Name)
 	}
 	for _, c := range existing {
-		if dir := c.DataDir(); dir != "" && !d.ShareVolumes {
+		if dir := c.DataDir(); dir != "" && !slices.Contains(d.ShareVolumes, s.Name) {
 			return fmt.Errorf("%s writes to the volume at %s, and two copies of a database would damage it: "+
-				"pass --share-volumes if copies may share it, or replace it with 'docker compose up -d %[1]s'", s.Name, dir)
+				"pass --share-volumes %[1]s if copies may share it, or replace it with 'docker compose up -d %[1]s'", s.Name, dir)
 		}
 	}
 	return nil
@@ -125,7 +125,7 @@ func (d *deployer) planRollback(ctx context.Context) (steps []step, err error) {
 	}
 	for _, name := range d.Services {
 		if !slices.ContainsFunc(kept, func(k compose.Kept) bool { return k.Service == name }) {
-			return nil, fmt.Errorf("no deploy on this worker has kept a release of %s: deploy it by its tag", name)
+			return nil, fmt.Errorf("no deploy on this worker has kept a release of %s: check that name, or deploy it by its tag", name)
 		}
 	}
 	if len(kept) == 0 {

@@ -119,7 +119,9 @@ func TestADatabaseIsNeverDoubledByAccident(t *testing.T) {
 		h.deploy(Request{}).succeeds("db: has changed, but stays as it is", "web: deployed")
 		h.has("db", "healthy")
 
-		h.deploy(Request{Services: []string{"db"}, ShareVolumes: true}).succeeds()
+		h.deploy(Request{ShareVolumes: []string{"web"}}).succeeds("db: has changed, but stays as it is")
+		h.deploy(named("db")).fails("--share-volumes db ")
+		h.deploy(Request{Services: []string{"db"}, ShareVolumes: []string{"db"}}).succeeds()
 		h.has("db", "newer")
 	})
 }
@@ -182,6 +184,16 @@ func TestARollbackNeedsNeitherTheTagNorTheFile(t *testing.T) {
 
 		clear(h.images)
 		h.deploy(Request{Rollback: true, Check: true}).fails("has been removed")
+	})
+}
+
+func TestARollbackAfterADeployThatWentBackKeepsTheGoodRelease(t *testing.T) {
+	onHost(t, func(h *host) {
+		h.deploy(named("web")).succeeds()
+		h.images["shop-web"] = "500"
+		h.deploy(named("web")).fails("the release is worse")
+		h.deploy(Request{Rollback: true}).succeeds("already runs the kept release")
+		h.has("web", "v2")
 	})
 }
 

@@ -47,8 +47,7 @@ func (d *deployer) newReplacement(ctx context.Context, service string, preStop [
 	}
 	for _, k := range kept {
 		if k.Service == service {
-			r.note.KeptBefore = k.Name
-			r.note.KeptAfter = k.Name
+			r.note.Kept = k.Name
 		}
 	}
 	states, err := d.node.machines(ctx)
@@ -92,7 +91,7 @@ func (d *deployer) replaceFromKept(ctx context.Context, k compose.Kept) error {
 		r.say("already runs the kept release")
 		return nil
 	}
-	r.say("returning to the release that ran until %s; %s", k.Run.UTC().Format("2006-01-02 15:04 MST"), undoesNoMigration)
+	r.say("returning to %s as it ran until %s; %s", kept.Image(), k.Run.UTC().Format("2006-01-02 15:04 MST"), undoesNoMigration)
 	start := func(ctx context.Context) error {
 		for _, c := range r.new {
 			if err := d.project.Start(ctx, c); err != nil {
@@ -124,12 +123,12 @@ func (r *replacement) replace(ctx context.Context, next release) error {
 	if err != nil {
 		return r.goBack(ctx, err)
 	}
-	r.note.Committed = true
+	r.note.Stage = compose.Committed
 	if err := r.project.WriteNote(ctx, r.note); err != nil {
 		return unfinished(err)
 	}
 	r.markChanged()
-	if err := r.end(ctx, r.old, r.note.KeptAfter); err != nil {
+	if err := r.end(ctx, r.old); err != nil {
 		return err
 	}
 	r.say("deployed as %v", r.new)
@@ -161,23 +160,24 @@ func (r *replacement) create(ctx context.Context, next release) error {
 		return nil
 	}
 	k := r.project.NewKept(r.note.Service, r.begun)
-	r.note.KeptAfter = k.Name
+	r.note.Kept = k.Name
+	r.note.Stage = compose.Prepared
 	if err := r.project.Keep(ctx, k, earlier[0], len(r.old)); err != nil { // a lost image must not stop a fix
 		r.say("warning: --rollback cannot return to the release that runs now: %v", err)
-		r.note.KeptAfter = ""
+		r.note.Kept = ""
 	}
-	return nil
+	return r.project.WriteNote(ctx, r.note)
 }
 
 // end removes one side's containers, which have no traffic, and all that only served to return to them.
-func (r *replacement) end(ctx context.Context, losers compose.Containers, kept string) error {
+func (r *replacement) end(ctx context.Context, losers compose.Containers) error {
 	if err := r.stop(ctx, losers); err != nil {
 		return unfinished(err)
 	}
 	if err := r.project.Remove(ctx, losers); err != nil {
 		return unfinished(err)
 	}
-	if err := r.project.Discard(ctx, r.note.Service, kept); err != nil {
+	if err := r.project.Discard(ctx, r.note.Service, r.note.Kept); err != nil {
 		return unfinished(err)
 	}
 	return unfinished(r.project.DropNote(ctx, r.note.Service))

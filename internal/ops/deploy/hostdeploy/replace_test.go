@@ -78,7 +78,7 @@ func TestABadReleaseGoesBack(t *testing.T) {
 			begun := time.Now()
 			p := h.deploy(named("web")).fails(want.cause, "log of "+release, "the old containers stay: shop-web-1")
 			h.has("web", "v1")
-			if took := time.Since(begun); took > want.within || len(p.result.Changed)+len(h.volumes) > 0 {
+			if took := time.Since(begun); took > want.within || len(p.result.Changed) > 0 || len(h.volumes) != 1 { // the kept release
 				h.t.Errorf("%s: took %v, changed %v, left %v", release, took, p.result.Changed, h.volumes)
 			}
 		})
@@ -236,6 +236,23 @@ func TestAQueueWorkerIsReplacedIfItKeepsRunning(t *testing.T) {
 		h.deploy(named("jobs")).succeeds()
 		h.did("start shop-jobs-2; connections shop-jobs-1; stop shop-jobs-1")
 	})
+}
+
+func TestUnseenConnectionsAreAWarningUnlessTheContainerHasCrashed(t *testing.T) {
+	for restarts := range 2 {
+		onHost(t, func(h *host) {
+			p := &process{host: h, before: func(_ int, line string) error {
+				if !strings.HasPrefix(line, "run") {
+					return nil
+				}
+				h.find("shop-web-1").restarts = restarts
+				return errors.New("exit status 125")
+			}}
+			if p.deploy(h.t.Context(), named("web")).succeeds(); strings.Contains(p.output, "cannot see") != (restarts == 0) {
+				h.t.Errorf("after %d restarts:\n%s", restarts, p.output)
+			}
+		})
+	}
 }
 
 func TestAKillIsReported(t *testing.T) {

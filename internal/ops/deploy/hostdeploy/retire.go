@@ -76,12 +76,18 @@ func (r *replacement) awaitConnections(ctx context.Context, cs compose.Container
 		}
 		waits.Go(func() {
 			err := cmp.Or(err, r.project.RunBeside(ctx, c, program, "hook", "connections", "--timeout", r.DrainTimeout.String(), c.Name))
-			if err != nil && ctx.Err() == nil {
+			if err != nil && ctx.Err() == nil && !r.hasCrashed(ctx, c) {
 				r.say("warning: cannot see the connections of %s, so it must finish its requests after its stop signal: %v", c.Name, err)
 			}
 		})
 	}
 	waits.Wait()
+}
+
+// hasCrashed reports whether a container's process has ended since it was inspected, and its connections with it.
+func (r *replacement) hasCrashed(ctx context.Context, c compose.Container) bool {
+	all, err := r.project.Containers(ctx, r.note.Service)
+	return err == nil && !slices.ContainsFunc(all, func(now compose.Container) bool { return now.ID == c.ID && now.State.Pid == c.State.Pid })
 }
 
 // stop stops those of some containers that run, and reports the ones that had to be killed.

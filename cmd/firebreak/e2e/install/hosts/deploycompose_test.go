@@ -99,6 +99,7 @@ volumes: {data: {}}
 
 		d.build(works)
 		d.command("firebreak deploy --no-migrate "+quickly, 0, "db: has not changed", "jobs: deployed", "web: deployed")
+		d.command("firebreak deploy --no-migrate", 0, "jobs: has not changed", "web: has not changed")
 		d.command("firebreak deploy db", 1, "--share-volumes")
 		jobs := d.containersOf("jobs")
 		d.build(exitsAtOnce)
@@ -136,10 +137,10 @@ networks: {default: {labels: {note: '<&> $$'}, ipam: {config: [{subnet: 172.30.0
 	d.project(fmt.Sprintf(project, 1))
 	d.inProject("docker compose up -d")
 	d.fails(works, "--share-volumes")
-	d.succeeds(works, 1, "--share-volumes", quickly)
+	d.succeeds(works, 1, "--share-volumes web", quickly)
 	if got := d.inProject("docker compose exec -T web cat /data/log"); !strings.HasSuffix(got, "start start stop") {
 		d.t.Errorf("the hooks have written %q", got)
 	}
 	d.project(fmt.Sprintf(project, 2))
-	d.fails(works, "the volume data has changed", "--share-volumes")
+	d.fails(works, "the volume data has changed", "--share-volumes web")
 }
