@@ -33,7 +33,7 @@ const (
 	restarts  = "    restart: unless-stopped\n"
 
 	inProject = "cd /srv/shop; "
-	asUser    = "setpriv --reuid deployer --regid deployer --init-groups env HOME=/home/deployer "
+	asUser    = "setpriv --reuid deployer --regid deployer --init-groups env --default-signal=HUP HOME=/home/deployer " // the tests may run under nohup
 )
 
 func newDeployer(t *testing.T) *deployer {
