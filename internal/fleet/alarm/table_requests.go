@@ -34,7 +34,7 @@ var requestsFailRow = Row{
 	},
 	Steps: []Step{
 		{Text: "If {release} still runs, take it back. After a deploy by Firebreak, run this in the Compose project on each of its hosts", Command: firebreak("deploy", "--rollback")},
-		{Text: "After any other deploy, stop the machines of {release}, or take their traffic away with 'firebreak machine drain NAME'."},
+		{Text: "After any other deploy, stop the machines of {release}, or drain them."},
 		{Text: "Read the logs of {app}. Machines that pass their checks keep their traffic, even if they answer with errors."},
 		explainApp,
 	},
