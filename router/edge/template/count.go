@@ -114,6 +114,6 @@ func (r *Renderer) NotCounting() string {
 	if err := r.Ready(); err != nil {
 		return err.Error() + ": see 'firebreak status'"
 	}
-	return "its template does not count requests: use the shipped one, or copy the parts that call 'counting' from 'firebreak template --example " +
-		r.proxyKind + "-routes'"
+	return "its template does not count requests: use the shipped one, or copy the parts that call 'counting' from the example " +
+		r.proxyKind + "-routes"
 }
