@@ -73,8 +73,8 @@ func (e *evidence) add(second slice) {
 	}
 }
 
-// logLikelihoodRatio says how much better an odds ratio explains where a slice's errors fell than chance does. It
-// compares Fisher's noncentral hypergeometric distribution with the central one.
+// logLikelihoodRatio compares two explanations of how a slice's errors divide between the groups: an odds ratio,
+// and chance. So it compares Fisher's noncentral hypergeometric distribution with the central one.
 func (s slice) logLikelihoodRatio(oddsRatio float64) float64 {
 	errors := s.own.Errors + s.peers.Errors
 	chance := math.Inf(-1)
