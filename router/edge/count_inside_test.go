@@ -27,7 +27,7 @@ func TestAnEdgeSaysWhyItDoesNotCount(t *testing.T) {
 		{"nginx", "", counting, "run 'firebreak join --proxy nginx'"},
 		{"nginx", "off", counting, "proxy.count is off"},
 		{"nginx", busy.LocalAddr().String(), counting, "a free port"},
-		{"caddy", "127.0.0.1:0", "own", "--example caddy-routes"},
+		{"caddy", "127.0.0.1:0", "own", "the example caddy-routes"},
 		{"haproxy", filepath.Join(t.TempDir(), "s"), counting, "start HAProxy"},
 		{"caddy", "127.0.0.1:0", counting, ""}, // without any request
 	} {
