@@ -4,19 +4,12 @@ import (
 	"context"
 	"crypto/subtle"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"strconv"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
-)
-
-const (
-	maxLine       = 4 << 10 // the kernel cuts a longer datagram
-	receiveBuffer = 4 << 20 // the kernel drops datagrams while it is full
 )
 
 // line is what a proxy logs about one request.
@@ -33,34 +26,24 @@ type try struct {
 
 // logSource receives the lines of a proxy.
 type logSource struct {
+	udpSocket
 	cfg   Config
-	conn  net.PacketConn
 	parse func([]byte) line // returns the zero line for other text
 }
 
 func openLog(cfg Config, parse func([]byte) line) (Source, error) {
-	conn, err := net.ListenPacket("udp", cfg.Address)
+	socket, err := listenUDP(cfg.Address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: give proxy.count a free port, and restart the edge", err)
 	}
-	_ = conn.(*net.UDPConn).SetReadBuffer(receiveBuffer) // a smaller one only loses lines sooner
-	return &logSource{cfg: cfg, conn: conn, parse: parse}, nil
+	return &logSource{udpSocket: socket, cfg: cfg, parse: parse}, nil
 }
 
 func (s *logSource) Err() error { return nil }
 
-func (s *logSource) Close() error { return s.conn.Close() }
-
 func (s *logSource) Run(ctx context.Context) error {
-	context.AfterFunc(ctx, func() { _ = s.conn.Close() })
-	buffer := make([]byte, maxLine)
-	for {
-		n, _, err := s.conn.ReadFrom(buffer)
-		if errors.Is(err, net.ErrClosed) {
-			return nil
-		}
-		s.count(s.parse(buffer[:n]))
-	}
+	s.receive(ctx, func(text []byte) { s.count(s.parse(text)) })
+	return nil
 }
 
 func (s *logSource) count(l line) {

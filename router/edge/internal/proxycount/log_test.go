@@ -1,13 +1,16 @@
 package proxycount
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
 )
 
 // recorder notes each count as "APP ADDRESS REQUESTS ERRORS".
@@ -103,6 +106,42 @@ func TestABusyPortNamesItsRemedy(t *testing.T) {
 	if err != nil || s.Err() != nil || s.Close() != nil {
 		t.Errorf("with a free port: %v", err)
 	}
+}
+
+func TestASocketPassesOnEachDatagramUntilItIsStopped(t *testing.T) {
+	socket, err := listenUDP("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	bound, err := unix.Getsockname(int(socket))
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := fmt.Sprint("127.0.0.1:", bound.(*unix.SockaddrInet4).Port)
+	sender, err := net.Dial("udp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sender.Close()
+
+	ctx, stop := context.WithCancel(t.Context())
+	got := make(chan string, 1) // a socket that is shut down may read as empty once
+	var receiving sync.WaitGroup
+	receiving.Go(func() { socket.receive(ctx, func(text []byte) { got <- string(text) }) })
+	for _, batch := range [][]string{{"one"}, {"two", "", "three"}} {
+		for _, text := range batch {
+			if _, err := sender.Write([]byte(text)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, want := range batch {
+			if text := <-got; text != want {
+				t.Errorf("got %q, want %q", text, want)
+			}
+		}
+	}
+	stop()
+	receiving.Wait()
 }
 
 func FuzzALineCountsOnlyWithTheKey(f *testing.F) {
