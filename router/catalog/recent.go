@@ -57,7 +57,7 @@ func (r *recentCounts) advance(totals []tally.Total, now time.Time) {
 	r.totals = make(map[countedRelease]requestcount.Counts, len(totals))
 	for _, t := range totals {
 		key := countedRelease{t.App, t.Region, t.Release}
-		added := requestcount.Counts{Requests: t.Requests, Errors: t.Errors}
+		added := t.Counts
 		r.totals[key] = added
 		if old := before[key]; old.Requests <= t.Requests && old.Errors <= t.Errors { // or else it has begun again
 			added = added.Minus(old)

@@ -1,6 +1,10 @@
 package edgewait
 
-import "math"
+import (
+	"math"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
+)
 
 // The rule for "clearly worse". All four limits must be reached.
 const (
@@ -23,22 +27,14 @@ const (
 var oddsRatios = [...]float64{4, 50}
 
 // Counts are tries at machines, and the errors among them.
-type Counts struct {
-	Requests uint64 `json:"requests"`
-	Errors   uint64 `json:"errors"`
-}
-
-func (c *Counts) add(more Counts) {
-	c.Requests += more.Requests
-	c.Errors += more.Errors
-}
+type Counts = requestcount.Counts
 
 // slice is what the new machines and their peers have answered in the same time.
 type slice struct{ own, peers Counts }
 
 func (s *slice) add(more slice) {
-	s.own.add(more.own)
-	s.peers.add(more.peers)
+	s.own = s.own.Plus(more.own)
+	s.peers = s.peers.Plus(more.peers)
 }
 
 // evidence weighs whether new machines fail more often than their peers. It compares only within a slice. So a
@@ -63,7 +59,7 @@ func (e *evidence) add(second slice) {
 		return
 	}
 	e.open = slice{}
-	e.compared.add(s.own)
+	e.compared = e.compared.Plus(s.own)
 	e.explained += float64(s.own.Requests) * float64(s.peers.Errors) / float64(s.peers.Requests)
 	if s.own.Errors > 0 {
 		e.failingSlices++

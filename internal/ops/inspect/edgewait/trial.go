@@ -63,8 +63,8 @@ func (t *trial) observe(now time.Time, round []*regionpb.EdgeCounts) {
 // growth returns what an edge has counted between two answers. It is not ok if there is no first, or they do not fit.
 func growth(before, now *regionpb.EdgeCounts) (_ slice, ok bool) {
 	s := slice{
-		own:   Counts{now.GetRequests() - before.GetRequests(), now.GetErrors() - before.GetErrors()},
-		peers: Counts{now.GetPeerRequests() - before.GetPeerRequests(), now.GetPeerErrors() - before.GetPeerErrors()},
+		own:   Counts{Requests: now.GetRequests() - before.GetRequests(), Errors: now.GetErrors() - before.GetErrors()},
+		peers: Counts{Requests: now.GetPeerRequests() - before.GetPeerRequests(), Errors: now.GetPeerErrors() - before.GetPeerErrors()},
 	}
 	plausible := func(c Counts) bool { return c.Errors <= c.Requests && c.Requests <= maxGrowth }
 	return s, before != nil && plausible(s.own) && plausible(s.peers)

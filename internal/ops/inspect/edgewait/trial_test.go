@@ -186,7 +186,7 @@ func TestOnlyPlausibleGrowthOfOneSeriesCounts(t *testing.T) {
 	} {
 		tr.observe(time.Time{}, r)
 	}
-	if want := (slice{own: Counts{3, 1}, peers: Counts{3, 0}}); tr.total != want {
+	if want := (slice{own: Counts{Requests: 3, Errors: 1}, peers: Counts{Requests: 3, Errors: 0}}); tr.total != want {
 		t.Errorf("got %+v, want %+v", tr.total, want)
 	}
 }

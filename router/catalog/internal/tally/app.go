@@ -32,6 +32,11 @@ type entry struct {
 	usedAt time.Time
 }
 
+func (e *entry) add(more Counts, now time.Time) {
+	e.Counts = e.Plus(more)
+	e.usedAt = now
+}
+
 // machine is the machine that was last seen at an address. It outlasts its row, because requests do.
 type machine struct {
 	entry
@@ -67,13 +72,10 @@ func (a *app) assign(counts map[netip.AddrPort]Counts, candidates []endpoint.End
 	for at, more := range counts {
 		var r release
 		if m := a.machines[at]; m != nil {
-			m.add(more)
-			m.usedAt = now
+			m.add(more, now)
 			r = release{m.region, m.release}
 		}
-		total := a.totalOf(r)
-		total.add(more)
-		total.usedAt = now
+		a.totalOf(r).add(more, now)
 	}
 }
 

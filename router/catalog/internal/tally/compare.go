@@ -36,9 +36,9 @@ func (t *Tally) Compare(g Group) (out Comparison) {
 		for _, m := range a.machines {
 			switch {
 			case sides.own[m.identity]:
-				out.Own.add(m.Counts)
+				out.Own = out.Own.Plus(m.Counts)
 			case sides.isPeer(m.region, m.hosts):
-				out.Peers.add(m.Counts)
+				out.Peers = out.Peers.Plus(m.Counts)
 			}
 		}
 	})

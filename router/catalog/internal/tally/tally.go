@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/requestcount"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -27,12 +28,7 @@ const (
 )
 
 // Counts are tries at machines, and the errors among them.
-type Counts struct{ Requests, Errors uint64 }
-
-func (c *Counts) add(more Counts) {
-	c.Requests += more.Requests
-	c.Errors += more.Errors
-}
+type Counts = requestcount.Counts
 
 // Total is the counts of one release of an app in one region.
 type Total struct {
@@ -79,8 +75,7 @@ func (t *Tally) Add(app string, at netip.AddrPort, more Counts) {
 	t.pendingMu.Lock()
 	first := len(t.pending) == 0
 	if counts, ok := t.pending[key]; ok || len(t.pending) < maxPending {
-		counts.add(more)
-		t.pending[key] = counts
+		t.pending[key] = counts.Plus(more)
 	}
 	t.pendingMu.Unlock()
 	if first {

@@ -67,21 +67,21 @@ func TestCountsStayWithTheMachineThatHadTheAddress(t *testing.T) {
 		go func() { _ = tally.Run(ctx) }()
 
 		app.set(machineAt(1, "a", "iad", "v1"))
-		tally.Add("web", at(1), Counts{3, 1})
-		tally.Add("web", netip.AddrPort{}, Counts{2, 2})
-		tally.Add("invented", at(1), Counts{9, 9})
+		tally.Add("web", at(1), Counts{Requests: 3, Errors: 1})
+		tally.Add("web", netip.AddrPort{}, Counts{Requests: 2, Errors: 2})
+		tally.Add("invented", at(1), Counts{Requests: 9, Errors: 9})
 		time.Sleep(2 * assignAfter)
 		app.set()
-		tally.Add("web", at(1), Counts{1, 0}) // a long request ends after the drain
+		tally.Add("web", at(1), Counts{Requests: 1, Errors: 0}) // a long request ends after the drain
 		time.Sleep(2 * assignAfter)
 		app.set(machineAt(1, "b", "iad", "v2"))
-		tally.Add("web", at(1), Counts{5, 5})
-		wantTotals(t, tally, Total{"web", "", "", Counts{2, 2}}, Total{"web", "iad", "v1", Counts{4, 1}}, Total{"web", "iad", "v2", Counts{5, 5}})
+		tally.Add("web", at(1), Counts{Requests: 5, Errors: 5})
+		wantTotals(t, tally, Total{"web", "", "", Counts{Requests: 2, Errors: 2}}, Total{"web", "iad", "v1", Counts{Requests: 4, Errors: 1}}, Total{"web", "iad", "v2", Counts{Requests: 5, Errors: 5}})
 
 		time.Sleep(forgetAfter / 2)
-		tally.Add("web", at(1), Counts{1, 0})
+		tally.Add("web", at(1), Counts{Requests: 1, Errors: 0})
 		time.Sleep(forgetAfter/2 + sweepEvery)
-		wantTotals(t, tally, Total{"web", "iad", "v2", Counts{6, 5}})
+		wantTotals(t, tally, Total{"web", "iad", "v2", Counts{Requests: 6, Errors: 5}})
 		time.Sleep(forgetAfter)
 		wantTotals(t, tally)
 	})
@@ -101,10 +101,10 @@ func TestAGroupIsComparedWithTheMachinesOfItsRegionAndHosts(t *testing.T) {
 	}
 	app.set(append(others, machineAt(1, "new", "iad", "v2", "shop.example", "www.example"))...)
 	for _, port := range []int{1, 2, 4, 8, 16} {
-		tally.Add("web", at(port), Counts{uint64(port), 1})
+		tally.Add("web", at(port), Counts{Requests: uint64(port), Errors: 1})
 	}
 	got := tally.Compare(group)
-	if want := (Comparison{Series: got.Series, Own: Counts{1, 1}, Peers: Counts{6, 2}, Weight: 1.0 / 3}); got != want || got.Series == 0 {
+	if want := (Comparison{Series: got.Series, Own: Counts{Requests: 1, Errors: 1}, Peers: Counts{Requests: 6, Errors: 2}, Weight: 1.0 / 3}); got != want || got.Series == 0 {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	limited := machineAt(1, "new", "iad", "v2")
@@ -113,7 +113,7 @@ func TestAGroupIsComparedWithTheMachinesOfItsRegionAndHosts(t *testing.T) {
 	if got := tally.Compare(group).Weight; got != 0.05 {
 		t.Errorf("the weight with a share of 5 %% is %v", got)
 	}
-	tally.Add("web", at(2), Counts{50, 0})
+	tally.Add("web", at(2), Counts{Requests: 50, Errors: 0})
 	if tally.Compare(group).Series == got.Series {
 		t.Error("the series goes on although a peer's counts were dropped")
 	}
@@ -127,14 +127,14 @@ func TestCountsAreBounded(t *testing.T) {
 	app.machines = append(app.machines, machineAt(2000, "a", "iad", "good"))
 	tally := New(app.candidates)
 	for i := range 2000 {
-		tally.Add("web", at(1+i), Counts{1, 0})
+		tally.Add("web", at(1+i), Counts{Requests: 1, Errors: 0})
 	}
 	totals := tally.Totals()
-	if len(totals) > maxReleases+3 || !slices.Contains(totals, Total{"web", "iad", "good", Counts{1, 0}}) {
+	if len(totals) > maxReleases+3 || !slices.Contains(totals, Total{"web", "iad", "good", Counts{Requests: 1, Errors: 0}}) {
 		t.Errorf("one region's releases have taken %d totals, or another region's: %v", len(totals), totals)
 	}
 	for i := range 2 * maxPending {
-		tally.Add("web", netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i >> 16)}), uint16(i)), Counts{1, 0})
+		tally.Add("web", netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i >> 16)}), uint16(i)), Counts{Requests: 1, Errors: 0})
 	}
 	if len(tally.pending) != maxPending {
 		t.Errorf("%d addresses wait, want %d", len(tally.pending), maxPending)
@@ -147,6 +147,6 @@ func BenchmarkAdd(b *testing.B) {
 	address := at(1)
 	b.ReportAllocs()
 	for b.Loop() {
-		tally.Add("web", address, Counts{1, 0})
+		tally.Add("web", address, Counts{Requests: 1, Errors: 0})
 	}
 }
