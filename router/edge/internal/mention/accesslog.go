@@ -1,12 +1,9 @@
 package mention
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/router/edge/internal/listing"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
 )
 
@@ -43,6 +40,8 @@ type outline struct {
 	includes []string
 }
 
+func (o outline) included() []string { return o.includes }
+
 func outlineOf(text string) (o outline) {
 	statements := settings.NginxStatements(text)
 	for _, statement := range statements {
@@ -60,32 +59,13 @@ func outlineOf(text string) (o outline) {
 }
 
 // LogScanner reads a file again only if it has changed. The zero value is ready. Not safe for concurrent use.
-type LogScanner struct{ parsed map[listing.File]outline }
+type LogScanner struct{ files tree[outline] }
 
 // AccessLogs returns what the block http of nginx says about access logs. Its arguments are those of [Scanner.Apps].
 func (s *LogScanner) AccessLogs(output string, patterns []string) (logs Logs) {
-	own, _ := os.Stat(output) // it may not exist yet
-	parsed := map[listing.File]outline{}
-	for _, pattern := range patterns {
-		for _, main := range glob(filepath.Dir(output), pattern) {
-			for queue := []string{main}; len(queue) > 0 && len(parsed) < maxFiles; queue = queue[1:] {
-				f := listing.Stat(queue[0])
-				if _, visited := parsed[f]; visited || !f.Regular || f.Size > maxFileBytes {
-					continue
-				}
-				o, known := s.parsed[f]
-				if info, err := os.Stat(queue[0]); !known && err == nil && !os.SameFile(info, own) {
-					text, _ := os.ReadFile(queue[0]) // nginx refuses a file that root cannot read
-					o = outlineOf(string(text))
-				}
-				parsed[f] = o
-				logs = max(logs, o.logs)
-				for _, included := range o.includes {
-					queue = append(queue, glob(filepath.Dir(main), included)...)
-				}
-			}
-		}
+	s.files = s.files.reread(output, patterns, outlineOf)
+	for _, o := range s.files {
+		logs = max(logs, o.logs)
 	}
-	s.parsed = parsed
 	return logs
 }
