@@ -51,6 +51,11 @@ func (x explainer) printDetails(a explain.Answer) error {
 }
 
 func (x explainer) printMachines(a explain.Answer) error {
+	heading := []string{"MACHINE", "WORKER", "TRAFFIC", "DURATION"}
+	releasesDiffer := slices.ContainsFunc(a.Machines, func(m explain.Machine) bool { return m.Release != a.Machines[0].Release })
+	if releasesDiffer {
+		heading = append(heading, "RELEASE")
+	}
 	var rows [][]string
 	var listed []machineadmin.Machine
 	for _, m := range a.Machines {
@@ -58,14 +63,18 @@ func (x explainer) printMachines(a explain.Answer) error {
 		if m.AgeMS > 0 {
 			since = coverage.AgeText(m.AgeMS)
 		}
-		rows = append(rows, []string{m.ID, alarm.NodePath(m.Region, m.Worker), m.Because, since})
+		row := []string{m.ID, alarm.NodePath(m.Region, m.Worker), m.Because, since}
+		if releasesDiffer {
+			row = append(row, m.Release)
+		}
+		rows = append(rows, row)
 		listed = append(listed, m.Machine)
 	}
 	if len(rows) == 0 {
 		return nil
 	}
 	fmt.Fprintln(x.out)
-	return x.table(withTraitColumns([]string{"MACHINE", "WORKER", "TRAFFIC", "DURATION"}, rows, listed))
+	return x.table(withTraitColumns(heading, rows, listed))
 }
 
 // printRegions prints the regions that are not covered, and the source of an incomplete answer.
