@@ -110,7 +110,7 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("global config: %w", err)
 	}
-	n := &Node{cfg: cfg.withDefaults(), start: time.Now(), peers: newPeers()}
+	n := &Node{cfg: cfg.withDefaults(), start: time.Now(), peers: &peers{known: map[record.Node]peerState{}}}
 	if err := n.open(ctx); err != nil {
 		n.close()
 		return nil, err
@@ -314,33 +314,26 @@ func (n *Node) Run(ctx context.Context) error {
 // affected, unless its database is damaged: then runShards returns the error, because
 // the process must restart before it may read the disk again.
 func (n *Node) runShards(ctx context.Context) error {
-	var group sync.WaitGroup
-	defer group.Wait()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	disk := make(chan error, 1) // capacity 1: one error suffices to end the node
+	opened, cancel := n.shards.opened.subscribe()
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
 	running := map[*shard]bool{}
 	for {
 		for _, l := range n.shards.sorted() {
-			if !running[l] && l.failure() == nil {
-				running[l] = true
-				group.Go(func() {
-					l.run(ctx)
-					if err := l.failure(); sqlite.MustEnd(err) {
-						select {
-						case disk <- err:
-						default:
-						}
-					}
-				})
+			if running[l] || l.failure() != nil {
+				continue
 			}
+			running[l] = true
+			group.Go(func() error {
+				l.run(ctx)
+				if err := l.failure(); sqlite.MustEnd(err) {
+					return err
+				}
+				return nil
+			})
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case err := <-disk:
-			return err
-		case <-n.shards.opened:
+		if waitFor(ctx, opened) != nil {
+			return group.Wait()
 		}
 	}
 }

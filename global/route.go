@@ -77,12 +77,7 @@ func (s *shards) applyDecision(row issuer.Row) error {
 	if err := s.decisions.apply(row); err != nil {
 		return fmt.Errorf("decision about a route: %w", err)
 	}
-	s.mu.Lock()
-	readers := slices.Collect(maps.Keys(s.readers))
-	s.mu.Unlock()
-	for _, b := range readers {
-		b.send()
-	}
+	s.changed.sendAll()
 	return nil
 }
 

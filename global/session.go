@@ -278,7 +278,7 @@ func (s *session) confirm(m *globalv1.Confirmation) {
 	}
 	s.shard.spans.confirm(s.info, now.Mono-age)
 	s.service.metrics.confirmed.Inc()
-	s.shard.readers.sendAll()
+	s.shard.wakeReaders()
 }
 
 // ageOf returns how long ago a token was sent. It returns false for an unknown token.

@@ -30,9 +30,8 @@ func streamEnd(err, done error) error {
 // send sends the records that this node holds of the region, tokens, and the queued
 // answers. No other goroutine sends on the stream.
 func (s *session) send(ctx context.Context) error {
-	b := newWakeSignal()
-	s.shard.readers.add(b)
-	defer s.shard.readers.remove(b)
+	changed, cancel := s.shard.reporters.subscribe()
+	defer cancel()
 	ticker := time.NewTicker(tokenInterval)
 	defer ticker.Stop()
 	if err := s.sendOwnRows(); err != nil {
@@ -48,7 +47,7 @@ func (s *session) send(ctx context.Context) error {
 			return ctx.Err()
 		case m := <-s.answers:
 			err = s.stream.Send(m)
-		case <-b:
+		case <-changed:
 			err = s.sendOwnRows()
 		case <-ticker.C:
 			if err := s.checkNotEvicted(); err != nil {

@@ -50,7 +50,7 @@ func (s *shards) applyHomeOnly(row issuer.Row) error {
 	s.mu.Unlock()
 	if l != nil {
 		l.withDirectory(func(c *directory.Core) { c.PutHomeOnly(setting) })
-		l.readers.sendAll()
+		l.wakeReaders()
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ type shard struct {
 	now          func() instant.Instant
 	loop         *watchdog.Loop
 	sessionSlots chan struct{} // capacity maxSessions; has one element per open session
-	readers      *signalSet    // signalled when the directory changes
+	reporters    signalSet     // signalled when the directory changes
+	routers      *signalSet    // likewise; it is shards.changed
 	stopped      chan struct{} // closed when run returns
 	gateways     gatewaySet
 	spans        sessionSpans
@@ -71,9 +72,9 @@ func newShard(region fleet.Region, l *shardStore, core *directory.Core, now func
 	n := &shard{
 		shardStore: l, region: region, core: core, now: now, loop: loop,
 		submissions: make(chan submission, submissionQueue), sessionSlots: make(chan struct{}, maxSessions),
-		budget: rate.NewLimiter(budgetRate, budgetBurst), readers: newSignalSet(), stopped: make(chan struct{}),
+		budget: rate.NewLimiter(budgetRate, budgetBurst), stopped: make(chan struct{}),
 	}
-	l.onRow, l.onBatch = n.updateDirectory, n.readers.sendAll
+	l.onRow, l.onBatch = n.updateDirectory, n.wakeReaders
 	return n
 }
 
@@ -82,7 +83,7 @@ func newShard(region fleet.Region, l *shardStore, core *directory.Core, now func
 func failedShard(region fleet.Region, core *directory.Core, err error) *shard {
 	l := &shard{
 		shardStore: &shardStore{shard: string(region), loaded: make(chan struct{})}, region: region, core: core,
-		sessionSlots: make(chan struct{}, maxSessions), readers: newSignalSet(), stopped: make(chan struct{}), failed: err,
+		sessionSlots: make(chan struct{}, maxSessions), stopped: make(chan struct{}), failed: err,
 	}
 	close(l.stopped)
 	return l
@@ -117,7 +118,7 @@ func (s *shard) run(ctx context.Context) {
 	s.mu.Lock()
 	s.failed = err
 	s.mu.Unlock()
-	s.readers.sendAll()
+	s.wakeReaders()
 }
 
 // failure returns why the shard has ended, or nil.
@@ -127,7 +128,13 @@ func (s *shard) failure() error {
 	return s.failed
 }
 
-// view calls fn with the region's directory, holding s.mu. fn must not block.
+// wakeReaders tells the region's sessions and the routers' watches that the directory has changed.
+func (s *shard) wakeReaders() {
+	s.reporters.sendAll()
+	s.routers.sendAll()
+}
+
+// withDirectory calls fn with the region's directory, holding s.mu. fn must not block.
 func (s *shard) withDirectory(fn func(*directory.Core)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,7 +210,7 @@ func (s *shard) judgeSubmissions(ctx context.Context) error {
 				changed = c.ConfirmedVersion() != before
 			})
 			if changed {
-				s.readers.sendAll()
+				s.wakeReaders()
 			}
 		}
 		s.loop.Mark()
@@ -223,7 +230,7 @@ func (s *shard) judgeAndStore(ctx context.Context, o submission) outcome {
 			v = c.Judge(s.now(), o.reporter, o.presence)
 		}
 	})
-	defer s.readers.sendAll()
+	defer s.wakeReaders()
 	if len(v.Write)+len(v.MarkBraked) == 0 && v.Region == nil {
 		return outcome{verdict: v}
 	}

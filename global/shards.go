@@ -23,7 +23,8 @@ import (
 type shards struct {
 	// Set once, then constant.
 	open          func(fleet.Region) (*shard, error) // returns a failed shard and the error if the shard cannot be opened
-	opened        wakeSignal                         // signalled when a shard must be run
+	opened        signalSet                          // signalled when `all` changes
+	changed       signalSet                          // signalled when anything changes that routers get
 	list          *shardStore
 	issuer        *shardStore
 	decisions     *routeDecisions
@@ -33,8 +34,6 @@ type shards struct {
 
 	mu       sync.Mutex // guards the fields below
 	all      map[fleet.Region]*shard
-	changed  chan struct{}           // closed when `all` changes
-	readers  map[wakeSignal]struct{} // signalled when any shard changes, including shards that are opened later
 	removed  map[fleet.Region]directory.Override
 	homeOnly map[fleet.Region]directory.Setting
 	evicted  map[record.Node]uint64 // evicted global nodes with their last boot
@@ -42,8 +41,8 @@ type shards struct {
 
 func newShards(list *shardStore, open func(fleet.Region) (*shard, error)) *shards {
 	s := &shards{
-		open: open, opened: newWakeSignal(), list: list, decisions: newRouteDecisions(),
-		all: map[fleet.Region]*shard{}, readers: map[wakeSignal]struct{}{}, changed: make(chan struct{}),
+		open: open, list: list, decisions: newRouteDecisions(),
+		all:     map[fleet.Region]*shard{},
 		removed: map[fleet.Region]directory.Override{}, evicted: map[record.Node]uint64{},
 		homeOnly: map[fleet.Region]directory.Setting{},
 	}
@@ -69,7 +68,7 @@ func (s *shards) applyRow(table string, row store.Row, rank record.Rank) error {
 		return s.openShard(region, g, rank)
 	}
 	l.withDirectory(func(c *directory.Core) { c.PutGeneration(g, string(rank)) })
-	l.readers.sendAll()
+	l.wakeReaders()
 	return nil
 }
 
@@ -85,7 +84,7 @@ func (s *shards) applyRemoval(row store.Row) error {
 	s.mu.Unlock()
 	if l != nil {
 		l.withDirectory(func(c *directory.Core) { c.PutOverride(directory.Removal, o) })
-		l.readers.sendAll()
+		l.wakeReaders()
 	}
 	return nil
 }
@@ -117,35 +116,28 @@ func (s *shards) evictions() map[record.Node]uint64 {
 
 func (s *shards) openShard(region fleet.Region, g appreport.Generation, rank record.Rank) error {
 	l, err := s.open(region)
+	l.routers = &s.changed
 	l.core.PutGeneration(g, string(rank)) // no other goroutine has the shard yet
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.core.PutOverride(directory.Removal, s.removed[region])
 	l.core.PutHomeOnly(s.homeOnly[region])
-	close(s.changed)
-	s.changed = make(chan struct{})
 	s.all[region] = l
-	for b := range s.readers {
-		l.readers.add(b)
-		b.send()
-	}
-	s.opened.send()
+	s.changed.sendAll()
+	s.opened.sendAll()
 	return err
 }
 
 // waitOpen waits until a region's shard is open and has loaded its database.
 func (s *shards) waitOpen(ctx context.Context, region fleet.Region) error {
-	for {
-		s.mu.Lock()
-		l, changed := s.all[region], s.changed
-		s.mu.Unlock()
-		if l != nil {
-			return l.ready(ctx)
-		}
-		if err := waitFor(ctx, changed); err != nil {
+	opened, cancel := s.opened.subscribe()
+	defer cancel()
+	for s.get(region) == nil {
+		if err := waitFor(ctx, opened); err != nil {
 			return err
 		}
 	}
+	return s.get(region).ready(ctx)
 }
 
 // get returns a region's shard, or nil.
@@ -178,27 +170,6 @@ func (s *shards) sorted() []*shard {
 		out = append(out, s.all[region])
 	}
 	return out
-}
-
-// watch signals b after every change of any region, until unwatch is called.
-func (s *shards) watch(b wakeSignal) {
-	s.mu.Lock()
-	s.readers[b] = struct{}{}
-	all := slices.Collect(maps.Values(s.all))
-	s.mu.Unlock()
-	for _, l := range all {
-		l.readers.add(b)
-	}
-}
-
-func (s *shards) unwatch(b wakeSignal) {
-	s.mu.Lock()
-	delete(s.readers, b)
-	all := slices.Collect(maps.Values(s.all))
-	s.mu.Unlock()
-	for _, l := range all {
-		l.readers.remove(b)
-	}
 }
 
 // addRegion adds a region to the list unless it is there. It returns the region's

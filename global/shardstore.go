@@ -160,9 +160,10 @@ func (s *shardStore) waitCaughtUp(ctx context.Context, peers []record.Node) erro
 // peers has the state of the other global nodes, as reported by the mesh. Safe for
 // concurrent use.
 type peers struct {
-	mu      sync.Mutex // guards the fields below
-	known   map[record.Node]peerState
-	changed chan struct{} // closed at the next change
+	changed signalSet
+
+	mu    sync.Mutex // guards known
+	known map[record.Node]peerState
 }
 
 type peerState struct {
@@ -170,16 +171,11 @@ type peerState struct {
 	connected bool
 }
 
-func newPeers() *peers {
-	return &peers{known: map[record.Node]peerState{}, changed: make(chan struct{})}
-}
-
 func (p *peers) set(peer mesh.Peer, connected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.known[peer.Node] = peerState{peer, connected}
-	close(p.changed)
-	p.changed = make(chan struct{})
+	p.changed.sendAll()
 }
 
 func (p *peers) connected(n record.Node) bool {
@@ -188,18 +184,19 @@ func (p *peers) connected(n record.Node) bool {
 	return p.known[n].connected
 }
 
-func (p *peers) all() (map[record.Node]peerState, <-chan struct{}) {
+func (p *peers) all() map[record.Node]peerState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return maps.Clone(p.known), p.changed
+	return maps.Clone(p.known)
 }
 
 // follow calls r.PeerChanged for every known peer, and again whenever a peer changes.
 func (p *peers) follow(ctx context.Context, r *runner.Runner) error {
+	changed, cancel := p.changed.subscribe()
+	defer cancel()
 	told := map[record.Node]peerState{}
 	for {
-		now, changed := p.all()
-		for n, s := range now {
+		for n, s := range p.all() {
 			if told[n] != s {
 				told[n] = s
 				r.PeerChanged(s.peer, s.connected)

@@ -6,39 +6,34 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
-// wakeSignal wakes one goroutine. Its capacity is 1, so that sending never blocks and
-// several signals merge into one.
-type wakeSignal chan struct{}
-
-func newWakeSignal() wakeSignal { return make(wakeSignal, 1) }
-
-func (b wakeSignal) send() { wakeup.Send(b) }
-
-// signalSet sends a signal to several goroutines when something has changed. Safe for
+// signalSet wakes several goroutines when something has changed. The zero value is ready. Safe for
 // concurrent use.
 type signalSet struct {
 	mu  sync.Mutex // guards all
-	all map[wakeSignal]struct{}
+	all map[chan struct{}]bool
 }
 
-func newSignalSet() *signalSet { return &signalSet{all: map[wakeSignal]struct{}{}} }
-
-func (s *signalSet) add(b wakeSignal) {
+// subscribe returns a channel that gets the signals until cancel is called. Its capacity is 1, so that
+// sending never blocks and several signals merge into one.
+func (s *signalSet) subscribe() (wake chan struct{}, cancel func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.all[b] = struct{}{}
-}
-
-func (s *signalSet) remove(b wakeSignal) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.all, b)
+	if s.all == nil {
+		s.all = map[chan struct{}]bool{}
+	}
+	wake = make(chan struct{}, 1)
+	s.all[wake] = true
+	return wake, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.all, wake)
+	}
 }
 
 func (s *signalSet) sendAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for b := range s.all {
-		b.send()
+	for wake := range s.all {
+		wakeup.Send(wake)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
@@ -84,14 +85,13 @@ func (w *watch) receive() {
 }
 
 func (w *watch) run() error {
-	b := newWakeSignal()
-	w.service.shards.watch(b)
-	defer w.service.shards.unwatch(b)
+	changed, cancel := w.service.shards.changed.subscribe()
+	defer cancel()
 	snapshot := &globalv1.DirectorySnapshot{Fleet: w.service.fleet, Node: w.service.self}
 	if err := w.stream.Send(&globalv1.WatchResponse{Part: &globalv1.WatchResponse_Snapshot{Snapshot: snapshot}}); err != nil {
 		return err
 	}
-	b.send()
+	wakeup.Send(changed)
 	for {
 		select {
 		case <-w.stream.Context().Done():
@@ -107,7 +107,7 @@ func (w *watch) run() error {
 			if err := w.sendConfirmations(m.GetToken()); err != nil {
 				return err
 			}
-		case <-b:
+		case <-changed:
 			if err := w.sendDecisions(); err != nil {
 				return err
 			}
@@ -116,7 +116,7 @@ func (w *watch) run() error {
 				return fmt.Errorf("send to router: %w", err)
 			}
 			if more {
-				b.send()
+				wakeup.Send(changed)
 			}
 		}
 		if err := w.service.checkServing(); err != nil {
