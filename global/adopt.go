@@ -56,7 +56,7 @@ func (a *adopter) adopt(ctx context.Context, region fleet.Region, g appreport.Ge
 		l.withDirectory(func(c *directory.Core) {
 			listed, _ = c.Generation()
 			_, reported := c.Region()
-			unused = isFirstGeneration(listed) && !reported && len(l.sessionSlots) == 0
+			unused = isFirstGeneration(listed) && !reported && len(l.gateways.sessions()) == 0
 			removed = c.Removed()
 		})
 	}

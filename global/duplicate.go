@@ -3,7 +3,6 @@ package global
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -11,65 +10,31 @@ import (
 
 const maxDuplicates = 1024 // sessions in a status
 
-// sessionSpans finds gateways that run twice. The only node of a region has no peer that could notice
-// its copy, and routers reach only one of the two. The zero value is ready. Safe for concurrent use.
-type sessionSpans struct {
-	mu  sync.Mutex
-	all map[*globalv1.GatewaySession]span
+// overlaps reports whether two processes with one name have run at the same time: each has confirmed a
+// token that was sent after the other's session had opened. A dead process may still have a connection,
+// so only confirmed tokens count.
+func (s *session) overlaps(o *session) bool {
+	isNamesake := s.reporter == o.reporter && s.instance.GetStartedUnixMs() != o.instance.GetStartedUnixMs()
+	return isNamesake && s.lastConfirmed() > o.opened && o.lastConfirmed() > s.opened
 }
 
-// span is the time in which the process of a session has certainly run, by the monotonic clock. A dead
-// process may still have a connection, so only the tokens that it has confirmed count.
-type span struct{ opened, confirmed time.Duration }
-
-// overlaps reports whether each process has confirmed a token that was sent after the other had started.
-func (s span) overlaps(o span) bool { return s.confirmed > o.opened && o.confirmed > s.opened }
-
-// open adds a session until the returned function is called.
-func (s *sessionSpans) open(session *globalv1.GatewaySession, now time.Duration) (end func()) {
+func (s *session) lastConfirmed() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.all == nil {
-		s.all = map[*globalv1.GatewaySession]span{}
-	}
-	s.all[session] = span{opened: now}
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.all, session)
-	}
+	return s.confirmed
 }
 
-// confirm records that a session has confirmed a token that was sent at a time.
-func (s *sessionSpans) confirm(session *globalv1.GatewaySession, sent time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if have, ok := s.all[session]; ok {
-		have.confirmed = max(have.confirmed, sent)
-		s.all[session] = have
-	}
-}
-
-// duplicates returns the sessions that overlap with one of another process with the same name.
-func (s *sessionSpans) duplicates() (out []*globalv1.GatewaySession) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for a, spanOfA := range s.all {
-		for b, spanOfB := range s.all {
-			if isNamesake(a, b) && spanOfA.overlaps(spanOfB) {
-				out = append(out, a)
-				break
-			}
+// duplicates returns the sessions of gateways that run twice. The only node of a region has no peer that
+// could notice its copy, and routers reach only one of the two.
+func (s *shard) duplicates() (out []*globalv1.GatewaySession) {
+	all := s.gateways.sessions()
+	slices.SortFunc(all, func(a, b *session) int {
+		return cmp.Or(cmp.Compare(a.reporter, b.reporter), cmp.Compare(a.instance.GetStartedUnixMs(), b.instance.GetStartedUnixMs()))
+	})
+	for _, g := range all {
+		if slices.ContainsFunc(all, g.overlaps) {
+			out = append(out, &globalv1.GatewaySession{Region: string(s.region), Node: string(g.reporter), Instance: g.instance})
 		}
 	}
-	slices.SortFunc(out, func(a, b *globalv1.GatewaySession) int {
-		return cmp.Or(cmp.Compare(a.GetNode(), b.GetNode()), cmp.Compare(startOf(a), startOf(b)))
-	})
 	return out
 }
-
-func isNamesake(a, b *globalv1.GatewaySession) bool {
-	return a.GetNode() == b.GetNode() && startOf(a) != startOf(b)
-}
-
-func startOf(s *globalv1.GatewaySession) int64 { return s.GetInstance().GetStartedUnixMs() }

@@ -105,7 +105,7 @@ func (s *operatorService) RemoveRegion(
 	if err != nil {
 		return nil, err
 	}
-	if n := len(l.sessionSlots); n > 0 {
+	if n := len(l.gateways.sessions()); n > 0 {
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"region %s is still running: %d of its gateways are connected; stop its nodes first", l.region, n)
 	}

@@ -54,27 +54,20 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 	if err != nil {
 		return err
 	}
-	select {
-	case l.sessionSlots <- struct{}{}:
-		defer func() { <-l.sessionSlots }()
-	default:
-		return status.Errorf(codes.ResourceExhausted, "session limit reached: region %s already has %d report sessions with this global node", l.region, maxSessions)
-	}
-	s.metrics.sessions.Inc()
-	defer s.metrics.sessions.Dec()
 	session := &session{
 		service: s, shard: l, reporter: reporter, boot: first.GetHello().GetBoot(), stream: stream,
-		answers: make(chan *globalv1.ReportResponse, answerQueue), lastToken: rand.Uint64(),
+		answers: make(chan *globalv1.ReportResponse, answerQueue), lastToken: rand.Uint64(), opened: s.now().Mono,
+		instance: &clusterv1.Instance{Address: rpc.PeerIP(stream.Context()), StartedUnixMs: first.GetHello().GetStartedUnixMs()},
 	}
 	if err := session.checkNotEvicted(); err != nil {
 		return err
 	}
-	defer l.gateways.connect(gatewayStart{reporter, session.boot})()
-	session.info = &globalv1.GatewaySession{
-		Region: string(l.region), Node: string(reporter),
-		Instance: &clusterv1.Instance{Address: rpc.PeerIP(stream.Context()), StartedUnixMs: first.GetHello().GetStartedUnixMs()},
+	if !l.gateways.connect(session) {
+		return status.Errorf(codes.ResourceExhausted, "session limit reached: region %s already has %d report sessions with this global node", l.region, maxSessions)
 	}
-	defer l.spans.open(session.info, s.now().Mono)()
+	defer l.gateways.disconnect(session)
+	s.metrics.sessions.Inc()
+	defer s.metrics.sessions.Dec()
 	group, ctx := errgroup.WithContext(stream.Context())
 	group.Go(func() error { return session.send(ctx) })
 	// receive blocks in Recv until the stream ends, and the stream ends when this
@@ -137,8 +130,9 @@ type session struct {
 	service  *reportService
 	shard    *shard
 	reporter fleet.Worker
-	boot     uint64 // of the reporter
-	info     *globalv1.GatewaySession
+	boot     uint64 // of the reporter; zero if it names none, and then it never counts as evicted
+	instance *clusterv1.Instance
+	opened   time.Duration // by the monotonic clock
 	stream   globalv1.ReportService_ReportServer
 	answers  chan *globalv1.ReportResponse
 
@@ -148,7 +142,8 @@ type session struct {
 
 	mu        sync.Mutex // guards the fields below
 	lastToken uint64
-	tokens    []sentToken // oldest first
+	tokens    []sentToken   // oldest first
+	confirmed time.Duration // when the newest confirmed token was sent
 
 	delayed time.Duration // how long the current message waited for the region's byte budget; owned by receive
 }
@@ -276,7 +271,9 @@ func (s *session) confirm(m *globalv1.Confirmation) {
 		s.service.metrics.badConfirm.Inc()
 		return
 	}
-	s.shard.spans.confirm(s.info, now.Mono-age)
+	s.mu.Lock()
+	s.confirmed = max(s.confirmed, now.Mono-age)
+	s.mu.Unlock()
 	s.service.metrics.confirmed.Inc()
 	s.shard.wakeReaders()
 }

@@ -33,18 +33,16 @@ const (
 type shard struct {
 	// Set when the shard is opened, then constant.
 	*shardStore
-	region       fleet.Region
-	submissions  chan submission
-	budget       *rate.Limiter
-	now          func() instant.Instant
-	loop         *watchdog.Loop
-	sessionSlots chan struct{} // capacity maxSessions; has one element per open session
-	reporters    signalSet     // signalled when the directory changes
-	routers      *signalSet    // likewise; it is shards.changed
-	stopped      chan struct{} // closed when run returns
-	gateways     gatewaySet
-	spans        sessionSpans
-	conflicts    conflicts
+	region      fleet.Region
+	submissions chan submission
+	budget      *rate.Limiter
+	now         func() instant.Instant
+	loop        *watchdog.Loop
+	reporters   signalSet     // signalled when the directory changes
+	routers     *signalSet    // likewise; it is shards.changed
+	stopped     chan struct{} // closed when run returns
+	gateways    gatewaySet
+	conflicts   conflicts
 
 	mu     sync.Mutex // guards the fields below
 	core   *directory.Core
@@ -71,8 +69,8 @@ type outcome struct {
 func newShard(region fleet.Region, l *shardStore, core *directory.Core, now func() instant.Instant, loop *watchdog.Loop) *shard {
 	n := &shard{
 		shardStore: l, region: region, core: core, now: now, loop: loop,
-		submissions: make(chan submission, submissionQueue), sessionSlots: make(chan struct{}, maxSessions),
-		budget: rate.NewLimiter(budgetRate, budgetBurst), stopped: make(chan struct{}),
+		submissions: make(chan submission, submissionQueue),
+		budget:      rate.NewLimiter(budgetRate, budgetBurst), stopped: make(chan struct{}),
 	}
 	l.onRow, l.onBatch = n.updateDirectory, n.wakeReaders
 	return n
@@ -83,7 +81,7 @@ func newShard(region fleet.Region, l *shardStore, core *directory.Core, now func
 func failedShard(region fleet.Region, core *directory.Core, err error) *shard {
 	l := &shard{
 		shardStore: &shardStore{shard: string(region), loaded: make(chan struct{})}, region: region, core: core,
-		sessionSlots: make(chan struct{}, maxSessions), stopped: make(chan struct{}), failed: err,
+		stopped: make(chan struct{}), failed: err,
 	}
 	close(l.stopped)
 	return l

@@ -64,7 +64,7 @@ func (n *Node) status(ctx context.Context, in *globalv1.StatusRequest) *globalv1
 		})
 		if !removed {
 			out.Lanes = append(out.Lanes, shardStatus(ctx, l.shardStore, rows))
-			out.Gateways = append(out.Gateways, l.spans.duplicates()...)
+			out.Gateways = append(out.Gateways, l.duplicates()...)
 		}
 	}
 	out.Gateways = out.Gateways[:min(len(out.Gateways), maxDuplicates)]
