@@ -3,11 +3,11 @@ package global
 import (
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -68,21 +68,12 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 	defer l.gateways.disconnect(session)
 	s.metrics.sessions.Inc()
 	defer s.metrics.sessions.Dec()
-	group, ctx := errgroup.WithContext(stream.Context())
-	group.Go(func() error { return session.send(ctx) })
+	ctx, cancel := context.WithCancelCause(stream.Context())
+	defer cancel(nil)
 	// receive blocks in Recv until the stream ends, and the stream ends when this
 	// function returns. So this goroutine cannot be waited for when sending fails.
-	received := make(chan error, 1)
-	go func() { received <- session.receive(ctx) }()
-	group.Go(func() error {
-		select {
-		case err := <-received:
-			return streamEnd(err, errSessionOver)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	})
-	if err := group.Wait(); !errors.Is(err, errSessionOver) {
+	go func() { cancel(session.receive(ctx)) }()
+	if err := session.send(ctx); !errors.Is(err, io.EOF) {
 		return err
 	}
 	return nil

@@ -1,11 +1,8 @@
 package global
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -16,16 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
-
-var errSessionOver = errors.New("the connection over which the region reports its apps to this global node is closed")
-
-// streamEnd returns err, or `done` if the stream ended without an error.
-func streamEnd(err, done error) error {
-	if errors.Is(err, io.EOF) {
-		return done
-	}
-	return cmp.Or(err, done)
-}
 
 // send sends the records that this node holds of the region, tokens, and the queued
 // answers. No other goroutine sends on the stream.
@@ -44,7 +31,7 @@ func (s *session) send(ctx context.Context) error {
 		var err error
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return context.Cause(ctx)
 		case m := <-s.answers:
 			err = s.stream.Send(m)
 		case <-changed:
