@@ -1,6 +1,7 @@
 package global
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -59,9 +60,13 @@ func (s *operatorService) AddRegion(
 func (s *operatorService) list(
 	ctx context.Context, region fleet.Region, g appreport.Generation,
 ) (*globalv1.AddRegionResponse, error) {
-	g, existed, err := s.shards.addRegion(ctx, region, g)
+	var had appreport.Generation
+	err := s.shards.putGeneration(ctx, region, g, func(stored appreport.Generation) (bool, error) {
+		had = stored
+		return stored.Number == 0, nil
+	})
 	if err != nil {
-		return nil, status.Errorf(codes.Unavailable, "write the list of regions: %v", err)
+		return nil, err
 	}
 	if err := s.shards.waitOpen(ctx, region); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the region was added to the list, but this global node has not opened its database yet: %v", err)
@@ -75,7 +80,7 @@ func (s *operatorService) list(
 			return nil, err
 		}
 	}
-	return &globalv1.AddRegionResponse{Generation: wire.EncodeGeneration(g), Existed: existed}, nil
+	return &globalv1.AddRegionResponse{Generation: wire.EncodeGeneration(cmp.Or(had, g)), Existed: had.Number > 0}, nil
 }
 
 // RaiseGeneration implements globalv1.OperatorServiceServer. It returns once this node

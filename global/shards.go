@@ -172,25 +172,6 @@ func (s *shards) sorted() []*shard {
 	return out
 }
 
-// addRegion adds a region to the list unless it is there. It returns the region's
-// generation.
-func (s *shards) addRegion(ctx context.Context, region fleet.Region, g appreport.Generation) (appreport.Generation, bool, error) {
-	existed := false
-	_, err := s.list.store.Update(ctx, func(tx store.Tx) error {
-		row, ok, err := tx.Get(tableGenerations, record.Of(string(region)))
-		if err != nil {
-			return err
-		}
-		if ok {
-			existed = true
-			_, g, err = generationOf(row)
-			return err
-		}
-		return tx.Put(tableGenerations, generationRow(region, g))
-	})
-	return g, existed, err
-}
-
 // raiseGeneration stores a higher generation of a region in the list. Repeating the
 // call changes nothing.
 func (s *shards) raiseGeneration(ctx context.Context, region fleet.Region, g appreport.Generation) error {
