@@ -63,10 +63,7 @@ func (s *directoryService) ListRegions(context.Context, *globalv1.ListRegionsReq
 		return nil, err
 	}
 	out := &globalv1.ListRegionsResponse{}
-	for _, l := range s.shards.sorted() {
-		if s.shards.listed(l.region) == nil {
-			continue
-		}
+	for _, l := range s.shards.allListed() {
 		info := &globalv1.RegionInfo{Region: string(l.region)}
 		l.withDirectory(func(c *directory.Core) {
 			now := s.now()

@@ -119,6 +119,12 @@ func (s *shard) run(ctx context.Context) {
 	s.wakeReaders()
 }
 
+func (s *shard) isRemoved() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.core.Removed()
+}
+
 // failure returns why the shard has ended, or nil.
 func (s *shard) failure() error {
 	s.mu.Lock()

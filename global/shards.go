@@ -150,16 +150,14 @@ func (s *shards) get(region fleet.Region) *shard {
 // listed returns a region's shard, or nil if the region is not in the list or was
 // removed from it.
 func (s *shards) listed(region fleet.Region) *shard {
-	l := s.get(region)
-	removed := false
-	if l != nil {
-		l.withDirectory(func(c *directory.Core) { removed = c.Removed() })
+	if l := s.get(region); l != nil && !l.isRemoved() {
+		return l
 	}
-	if removed {
-		return nil
-	}
-	return l
+	return nil
 }
+
+// allListed is sorted without the shards of removed regions.
+func (s *shards) allListed() []*shard { return slices.DeleteFunc(s.sorted(), (*shard).isRemoved) }
 
 // sorted returns all shards sorted by region, including those of removed regions.
 func (s *shards) sorted() []*shard {

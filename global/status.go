@@ -53,19 +53,11 @@ func (n *Node) status(ctx context.Context, in *globalv1.StatusRequest) *globalv1
 		})
 	}
 	out.Lanes = append(out.Lanes, shardStatus(ctx, n.list, 0))
-	for _, l := range n.shards.sorted() {
-		rows := 0
-		removed := false
-		l.withDirectory(func(c *directory.Core) {
-			removed = c.Removed()
-			if !removed {
-				rows = c.Rows()
-			}
-		})
-		if !removed {
-			out.Lanes = append(out.Lanes, shardStatus(ctx, l.shardStore, rows))
-			out.Gateways = append(out.Gateways, l.duplicates()...)
-		}
+	for _, l := range n.shards.allListed() {
+		var rows int
+		l.withDirectory(func(c *directory.Core) { rows = c.Rows() })
+		out.Lanes = append(out.Lanes, shardStatus(ctx, l.shardStore, rows))
+		out.Gateways = append(out.Gateways, l.duplicates()...)
 	}
 	out.Gateways = out.Gateways[:min(len(out.Gateways), maxDuplicates)]
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
@@ -97,17 +89,14 @@ func (n *Node) alarms() (out alarm.Findings) {
 	if n.checkpoints != nil {
 		out = append(out, finding.OfCheckpoints(n.checkpoints.Status())...)
 	}
-	regions, heard := 0, false
-	for _, l := range n.shards.sorted() {
+	regions, heard := n.shards.allListed(), false
+	for _, l := range regions {
 		l.withDirectory(func(c *directory.Core) {
-			if !c.Removed() {
-				regions++
-				heard = heard || c.EverConfirmed()
-				out = append(out, c.Alarms(n.now())...)
-			}
+			heard = heard || c.EverConfirmed()
+			out = append(out, c.Alarms(n.now())...)
 		})
 	}
-	if regions > 0 && !heard && time.Since(n.start) > unheardGrace {
+	if len(regions) > 0 && !heard && time.Since(n.start) > unheardGrace {
 		out.Raise(alarm.GlobalNotListed, alarm.Args{"address": n.Addresses().GRPC})
 	}
 	for _, l := range n.shards.sorted() {
@@ -124,10 +113,7 @@ func (n *Node) alarms() (out alarm.Findings) {
 // rebuildAlarms lists what an operator must do or decide after all global nodes have lost their data.
 func (n *Node) rebuildAlarms() (out alarm.Findings) {
 	var back []string
-	for _, l := range n.shards.sorted() {
-		if n.shards.listed(l.region) == nil {
-			continue
-		}
+	for _, l := range n.shards.allListed() {
 		var listed appreport.Generation
 		var reported appreport.Region
 		l.withDirectory(func(c *directory.Core) {
