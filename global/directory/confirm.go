@@ -55,17 +55,14 @@ func (c *Core) Confirm(now instant.Instant, in Confirmation) error {
 	return nil
 }
 
+func compareSent(a, b confirmation) int { return cmp.Compare(a.sent, b.sent) }
+
 func (c *Core) forgetOldest() {
 	if len(c.confirmations) < maxReporters {
 		return
 	}
-	oldest := 0
-	for i, a := range c.confirmations {
-		if a.sent < c.confirmations[oldest].sent {
-			oldest = i
-		}
-	}
-	c.confirmations = slices.Delete(c.confirmations, oldest, oldest+1)
+	oldest := slices.MinFunc(c.confirmations, compareSent)
+	c.confirmations = slices.DeleteFunc(c.confirmations, func(a confirmation) bool { return a == oldest })
 }
 
 // Confirmations returns the newest confirmation of each reporter, sorted by reporter.
@@ -94,11 +91,7 @@ func (c *Core) Age(now instant.Instant) (time.Duration, bool) {
 	if len(c.confirmations) == 0 {
 		return 0, false
 	}
-	newest := c.confirmations[0].sent
-	for _, a := range c.confirmations {
-		newest = max(newest, a.sent)
-	}
-	return now.Mono - newest, true
+	return now.Mono - slices.MaxFunc(c.confirmations, compareSent).sent, true
 }
 
 // EverConfirmed reports whether the core has had a confirmation, even if a reseed has discarded it since.
@@ -107,13 +100,11 @@ func (c *Core) EverConfirmed() bool { return c.everConfirmed }
 // ConfirmedVersion increases whenever the set of confirmed reporters changes.
 func (c *Core) ConfirmedVersion() uint64 { return c.confirmedVersion }
 
-func (c *Core) bumpConfirmedVersion() { c.confirmedVersion++ }
-
 // Tick updates the confirmed reporters and forgets old withdrawals. Call it regularly.
 func (c *Core) Tick(now instant.Instant) {
 	if confirmed := c.Confirmed(now); !slices.Equal(confirmed, c.confirmed) {
 		c.confirmed = confirmed
-		c.bumpConfirmedVersion()
+		c.confirmedVersion++
 	}
 	c.forget(now)
 }

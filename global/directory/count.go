@@ -44,11 +44,10 @@ func (c *appCounts) remove(r appreport.Record) {
 // present returns the number of present apps that had arrived by a time in Unix
 // milliseconds. It is exact to the minute.
 func (c *appCounts) present(by int64) (n int) {
-	for _, at := range slices.Sorted(maps.Keys(c.arrived)) {
-		if at*minute > by {
-			break
+	for at, apps := range c.arrived { // in any order
+		if at*minute <= by {
+			n += apps
 		}
-		n += c.arrived[at]
 	}
 	return n
 }

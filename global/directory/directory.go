@@ -2,6 +2,7 @@ package directory
 
 import (
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -140,7 +141,7 @@ func (c *Core) PutGeneration(g appreport.Generation, rank string) {
 	for _, w := range c.rowsByChange() {
 		c.observeTimestamp(w.record().Rank)
 	}
-	c.bumpConfirmedVersion()
+	c.confirmedVersion++
 }
 
 func (c *Core) observeTimestamp(r appreport.Rank) {
@@ -198,12 +199,7 @@ func (c *Core) Seq() uint64 { return c.seq }
 // ChangesSince returns up to `limit` entries that changed after seq, in the order of
 // their last change. To continue, pass the Seq of the last entry.
 func (c *Core) ChangesSince(seq uint64, limit int) []Entry {
-	i, _ := slices.BinarySearchFunc(c.changes, seq, func(s change, seq uint64) int {
-		if s.seq <= seq {
-			return -1
-		}
-		return 1
-	})
+	i := sort.Search(len(c.changes), func(i int) bool { return c.changes[i].seq > seq })
 	var out []Entry
 	for _, s := range c.changes[i:] {
 		if len(out) >= limit {
