@@ -76,7 +76,7 @@ func (n *Node) assembleGRPC(service *grpcapi.Server, evictor *evict.Evictor, act
 	newServer := func(c rpc.ServerConfig) *rpc.Server {
 		c.Succeeded, c.Logger, c.Metrics = actions.Record, n.log, cfg.Registry
 		server := rpc.NewServer(c)
-		regionv1.RegisterRegionServiceServer(server, grpcapi.Fenced{Server: service, Outdated: n.reseeder.Outdated})
+		regionv1.RegisterRegionServiceServer(server, service)
 		adminv1.RegisterAdminServiceServer(server, info)
 		return server
 	}

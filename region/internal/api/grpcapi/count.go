@@ -8,6 +8,9 @@ const appsPerMessage = 2000
 
 // CountMachines implements the service. It needs no reader of the database.
 func (s *Server) CountMachines(_ *regionv1.CountMachinesRequest, stream regionv1.RegionService_CountMachinesServer) error {
+	if err := s.checkFence(stream.Context()); err != nil {
+		return err
+	}
 	// Coverage is read first, so that the counts of a ready node include what made it ready.
 	coverage := s.Coverage()
 	if err := s.waitAfterIndexed(stream.Context(), nil); err != nil {
@@ -27,12 +30,4 @@ func (s *Server) CountMachines(_ *regionv1.CountMachinesRequest, stream regionv1
 		apps = append(apps, &regionv1.CountedApp{App: string(app), Count: count.Proto()})
 	}
 	return stream.Send(&regionv1.CountMachinesResponse{Apps: apps, Coverage: coverage})
-}
-
-// CountMachines implements the service.
-func (f Fenced) CountMachines(req *regionv1.CountMachinesRequest, stream regionv1.RegionService_CountMachinesServer) error {
-	if err := f.check(stream.Context()); err != nil {
-		return err
-	}
-	return f.Server.CountMachines(req, stream)
 }

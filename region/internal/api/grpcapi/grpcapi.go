@@ -198,6 +198,9 @@ func (s *Server) ReportContact(ctx context.Context, req *regionv1.ReportContactR
 
 // Watch implements the service.
 func (s *Server) Watch(stream regionv1.RegionService_WatchServer) error {
+	if err := s.checkFence(stream.Context()); err != nil {
+		return err
+	}
 	if err := s.waitLoaded(stream.Context()); err != nil {
 		return grpcError(err)
 	}

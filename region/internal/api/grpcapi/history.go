@@ -8,7 +8,10 @@ import (
 )
 
 // GetAppHistory implements the service.
-func (s *Server) GetAppHistory(_ context.Context, req *regionv1.GetAppHistoryRequest) (*regionv1.GetAppHistoryResponse, error) {
+func (s *Server) GetAppHistory(ctx context.Context, req *regionv1.GetAppHistoryRequest) (*regionv1.GetAppHistoryResponse, error) {
+	if err := s.checkFence(ctx); err != nil {
+		return nil, err
+	}
 	app := fleet.App(req.GetApp())
 	if err := app.Check(); err != nil {
 		return nil, grpcError(invalid("%v", err))

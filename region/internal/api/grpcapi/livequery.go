@@ -72,6 +72,9 @@ func valuesFromProto(args []*clusterv1.Value) []record.Value {
 
 // WatchQuery implements the service.
 func (s *Server) WatchQuery(req *regionv1.WatchQueryRequest, stream regionv1.RegionService_WatchQueryServer) error {
+	if err := s.checkFence(stream.Context()); err != nil {
+		return err
+	}
 	ctx := stream.Context()
 	if err := s.WaitAfter(ctx, req.GetAfter()); err != nil {
 		return grpcError(err)

@@ -33,6 +33,9 @@ const queuedMessages = 4
 
 // Query implements the service.
 func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService_QueryServer) error {
+	if err := s.checkFence(stream.Context()); err != nil {
+		return err
+	}
 	var about []fleet.App
 	if app := fleet.App(req.GetApp()); app != "" {
 		if err := app.Check(); err != nil {

@@ -22,6 +22,9 @@ const (
 
 // GetMachine implements the service.
 func (s *Server) GetMachine(ctx context.Context, req *regionv1.GetMachineRequest) (*regionv1.GetMachineResponse, error) {
+	if err := s.checkFence(ctx); err != nil {
+		return nil, err
+	}
 	id := fleet.MachineID(req.GetId())
 	if err := id.Check(); err != nil {
 		return nil, grpcError(&invalidError{err})
@@ -43,6 +46,9 @@ func (s *Server) GetMachine(ctx context.Context, req *regionv1.GetMachineRequest
 // ListMachines implements the service. Machines are sorted by id, with suspect ones
 // last. If the request has a limit, suspect machines are not moved to the end.
 func (s *Server) ListMachines(req *regionv1.ListMachinesRequest, stream regionv1.RegionService_ListMachinesServer) error {
+	if err := s.checkFence(stream.Context()); err != nil {
+		return err
+	}
 	app, worker := fleet.App(req.GetApp()), fleet.Worker(req.GetWorker())
 	if app != "" {
 		if err := app.Check(); err != nil {
