@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
 	"github.com/firebreak-dev/firebreak/region/internal/api/corrosionapi"
 	"github.com/firebreak-dev/firebreak/region/internal/api/grpcapi"
 	"github.com/firebreak-dev/firebreak/region/internal/api/jsonapi"
@@ -91,7 +92,7 @@ func (n *Node) serveHome(w http.ResponseWriter, r *http.Request) {
 
 // httpNode implements corrosionapi.Node.
 type httpNode struct {
-	grpcapi.Barrier
+	*barrier.Barrier
 	health func() corrosionapi.Health
 }
 

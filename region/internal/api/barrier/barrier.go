@@ -14,9 +14,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/actor"
-	"github.com/firebreak-dev/firebreak/region/internal/api/grpcapi"
 	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
@@ -110,7 +110,7 @@ func (b *Barrier) membersExcept(ctx context.Context, nodes []record.Node) (out [
 func (b *Barrier) waitPeers(ctx context.Context, peers []record.Node, points []record.Position, left time.Duration) []*regionv1.Lack {
 	req := &regionv1.WaitRequest{TimeoutMs: left.Milliseconds()}
 	for _, p := range points {
-		req.Points = append(req.Points, grpcapi.PositionToProto(p))
+		req.Points = append(req.Points, PositionToProto(p))
 	}
 	body, err := proto.Marshal(req)
 	if err != nil {
@@ -145,7 +145,7 @@ func (b *Barrier) Answer(ctx context.Context, _ record.Node, question []byte) ([
 	}
 	points := make([]record.Position, len(req.GetPoints()))
 	for i, p := range req.GetPoints() {
-		points[i] = grpcapi.PositionFromProto(p)
+		points[i] = PositionFromProto(p)
 	}
 	left := min(time.Duration(req.GetTimeoutMs())*time.Millisecond, time.Hour)
 	lacks, err := b.waitHere(ctx, points, left)
@@ -184,7 +184,7 @@ func (b *Barrier) waitHere(
 }
 
 func (b *Barrier) newLack(p record.Position, reason string) *regionv1.Lack {
-	return &regionv1.Lack{Node: string(b.Self), Point: grpcapi.PositionToProto(p), Reason: reason}
+	return &regionv1.Lack{Node: string(b.Self), Point: PositionToProto(p), Reason: reason}
 }
 
 // missingReason returns why a point was not received.
@@ -193,4 +193,17 @@ func (b *Barrier) missingReason(p record.Position) string {
 		return "unknown writer"
 	}
 	return "gap"
+}
+
+// PositionFromProto converts a point of the API to a position.
+func PositionFromProto(p *clusterv1.Point) record.Position {
+	return record.Position{
+		Incarnation: record.Incarnation{Node: record.Node(p.GetNode()), Boot: p.GetBoot(), Bits: p.GetBits()},
+		Sequence:    record.Sequence(p.GetVersion()),
+	}
+}
+
+// PositionToProto converts a position to a point of the API.
+func PositionToProto(p record.Position) *clusterv1.Point {
+	return &clusterv1.Point{Node: string(p.Incarnation.Node), Boot: p.Incarnation.Boot, Bits: p.Incarnation.Bits, Version: uint64(p.Sequence)}
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -21,7 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/system/firewall"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/actor"
+	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
 	"github.com/firebreak-dev/firebreak/region/internal/api/edgequery"
 	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/database/recovery"
@@ -35,24 +34,6 @@ import (
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
-// Querier runs SQL that only reads.
-type Querier interface {
-	Query(ctx context.Context, q sqlite.Query, row func(columns []string, r store.Row) error) (sqlite.Result, error)
-}
-
-// Barrier waits until writes have arrived.
-type Barrier interface {
-	// WaitPosition returns once this node has received the changeset at p.
-	WaitPosition(ctx context.Context, p record.Position) error
-	// Incarnation returns the start of a node that an actor id names. It waits until
-	// the start is known. If the id belongs to no node of the region, the error is an
-	// [actor.UnknownError].
-	Incarnation(ctx context.Context, id actor.ID) (record.Incarnation, error)
-	// Wait waits until the nodes in scope have received the points, and returns which
-	// nodes lack which points.
-	Wait(ctx context.Context, scope regionv1.WaitScope, points []record.Position) (*regionv1.WaitResponse, error)
-}
-
 // Server implements regionv1.RegionServiceServer. Set all fields before the first call.
 type Server struct {
 	regionv1.UnimplementedRegionServiceServer
@@ -65,11 +46,11 @@ type Server struct {
 	Watches    *watch.Server
 	ListEvents *bulkremoval.Recorder
 	Daemons    *daemon.Registry
-	SQL        Querier
+	SQL        *sqlite.DB
 	Write      Execer
 	Live       *subscription.Engine
 	Schemas    schemafile.Database
-	Barrier    Barrier
+	Barrier    *barrier.Barrier
 	Reseeds    *reseed.Reseeder
 	Recovery   *recovery.Guard
 	Tables     *tablerestore.Restorer
@@ -167,22 +148,9 @@ func positionsFromProto(ps []*clusterv1.Point) ([]record.Position, error) {
 		if p.GetNode() == "" || p.GetVersion() == 0 {
 			return nil, invalid("entry %d in the list of writes to wait for (points) does not identify a write: want the fields 'node', 'boot' and 'bits', and a 'version' above 0", i+1)
 		}
-		out[i] = PositionFromProto(p)
+		out[i] = barrier.PositionFromProto(p)
 	}
 	return out, nil
-}
-
-// PositionFromProto converts a point of the API to a position.
-func PositionFromProto(p *clusterv1.Point) record.Position {
-	return record.Position{
-		Incarnation: record.Incarnation{Node: record.Node(p.GetNode()), Boot: p.GetBoot(), Bits: p.GetBits()},
-		Sequence:    record.Sequence(p.GetVersion()),
-	}
-}
-
-// PositionToProto converts a position to a point of the API.
-func PositionToProto(p record.Position) *clusterv1.Point {
-	return &clusterv1.Point{Node: string(p.Incarnation.Node), Boot: p.Incarnation.Boot, Bits: p.Incarnation.Bits, Version: uint64(p.Sequence)}
 }
 
 // Status implements the service.

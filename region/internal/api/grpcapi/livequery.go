@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
 )
 
 // Execer runs SQL that writes.
@@ -39,10 +40,10 @@ func (s *Server) Exec(ctx context.Context, req *regionv1.ExecRequest) (*regionv1
 	}
 	out := &regionv1.ExecResponse{Written: &regionv1.Written{Changed: uint64(commit.Records), DelayedMs: commit.Delayed.Milliseconds()}}
 	if commit.Point.Sequence > 0 {
-		out.Written.Points = append(out.Written.Points, PositionToProto(commit.Point))
+		out.Written.Points = append(out.Written.Points, barrier.PositionToProto(commit.Point))
 	}
 	for _, p := range commit.Standing {
-		out.Written.Standing = append(out.Written.Standing, PositionToProto(p))
+		out.Written.Standing = append(out.Written.Standing, barrier.PositionToProto(p))
 	}
 	for _, res := range results {
 		one := &regionv1.StatementResult{RowsAffected: res.Rows, Columns: res.Columns}

@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/jsoncolumn"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -296,10 +297,10 @@ func (l *machineList) add(m *regionv1.Machine) error {
 func writtenProto(w ledger.Written) *regionv1.Written {
 	out := &regionv1.Written{Changed: w.Changed, Unchanged: w.Unchanged, DelayedMs: w.Delayed.Milliseconds(), Destroyed: idStrings(w.Destroyed), Hidden: idStrings(w.Hidden)}
 	for _, p := range w.Points {
-		out.Points = append(out.Points, PositionToProto(p))
+		out.Points = append(out.Points, barrier.PositionToProto(p))
 	}
 	for _, p := range w.Standing {
-		out.Standing = append(out.Standing, PositionToProto(p))
+		out.Standing = append(out.Standing, barrier.PositionToProto(p))
 	}
 	return out
 }

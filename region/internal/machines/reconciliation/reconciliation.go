@@ -32,14 +32,8 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
+	"github.com/firebreak-dev/firebreak/region/watch"
 )
-
-// Index is the part of the node's index that a Tracker uses.
-type Index interface {
-	CatchUp(ctx context.Context) error
-	Keys(app fleet.App, w fleet.Worker) []machineindex.Key
-	SetUnconfirmed(map[machineindex.Key]bool)
-}
 
 // Store is a store that tells when its node may write.
 type Store interface {
@@ -52,7 +46,7 @@ type Config struct {
 	Self  claim.Location
 	Data  string // the node's data directory
 	Store Store
-	Index Index
+	Index *watch.Hub
 	// OnChange is called when MustReconcile or ListsRequested may have changed, also by Open.
 	OnChange   func()
 	OnReturned func(context.Context) // called once rows that changed without the daemon are in the index; may be nil

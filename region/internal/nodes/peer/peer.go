@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 )
 
 // The first byte of a question says what is asked. Tags are part of the protocol between
@@ -47,18 +48,12 @@ func Live(m Mesh) (out []record.Node) {
 	return out
 }
 
-// Store is the part of a node's database that a Client waits for.
-type Store interface {
-	Begun(ctx context.Context) error
-	Reach(ctx context.Context, want record.Received) error
-}
-
 // Client compares what this node and its peers have received. Set all fields before the
 // first call. Safe for concurrent use.
 type Client struct {
 	Mesh   Mesh
 	Runner *runner.Runner
-	Store  Store
+	Store  *sqlite.DB
 }
 
 // Survey asks nodes what they have received, and waits up to AskTimeout for them.
