@@ -65,30 +65,13 @@ func (s *Server) ListMachines(req *regionv1.ListMachinesRequest, stream regionv1
 		return grpcError(err)
 	}
 	keys := s.Hub.Keys(app, worker)
-	if req.GetLimit() > 0 || req.GetFrom() != "" {
-		return grpcError(s.listPage(keys, req, stream))
-	}
-	var suspects []*regionv1.Machine
-	for part := range slices.Chunk(keys, rowsPerMessage) {
-		found, err := s.Reader.Machines(ctx, part)
-		if err != nil {
+	if from := req.GetFrom(); from != "" {
+		var err error
+		if keys, err = keysAfter(keys, from); err != nil {
 			return grpcError(err)
 		}
-		var sure []*regionv1.Machine
-		for _, m := range found {
-			switch {
-			case !matchesRequest(m, req):
-			case m.GetSuspect():
-				suspects = append(suspects, m)
-			default:
-				sure = append(sure, m)
-			}
-		}
-		if err := sendMachines(stream, sure); err != nil {
-			return err
-		}
 	}
-	return sendMachines(stream, suspects)
+	return grpcError(s.listKeys(keys, req, stream))
 }
 
 // matchesRequest reports whether a machine belongs into the requested list.
@@ -97,26 +80,27 @@ func matchesRequest(m *regionv1.Machine, req *regionv1.ListMachinesRequest) bool
 		(m.GetState() != regionv1.MachineState_MACHINE_STATE_ENDED || req.GetEnded())
 }
 
-// listPage sends machines after a cursor, up to a limit, and then the cursor of the
-// next page if there is one. A cursor has the form ID/WORKER; the machine and the
+// keysAfter returns the keys after a cursor. A cursor has the form ID/WORKER; the machine and the
 // worker may be gone by now.
-func (s *Server) listPage(keys []machineindex.Key, req *regionv1.ListMachinesRequest, stream regionv1.RegionService_ListMachinesServer) error {
-	if from := req.GetFrom(); from != "" {
-		i := strings.LastIndex(from, "/")
-		if i < 0 {
-			return invalid("%q is not a valid page cursor: pass the field 'after' of the previous response", from)
-		}
-		place := machineindex.Key{ID: fleet.MachineID(from[:i]), Worker: fleet.Worker(from[i+1:])}
-		at, found := slices.BinarySearchFunc(keys, place, machineindex.Key.Compare)
-		if found {
-			at++
-		}
-		keys = keys[at:]
+func keysAfter(keys []machineindex.Key, cursor string) ([]machineindex.Key, error) {
+	id, worker, ok := strings.CutLast(cursor, "/")
+	if !ok {
+		return nil, invalid("%q is not a valid page cursor: pass the field 'after' of the previous response", cursor)
 	}
-	left, last := int(req.GetLimit()), ""
-	if left == 0 {
-		left = len(keys) + 1
+	place := machineindex.Key{ID: fleet.MachineID(id), Worker: fleet.Worker(worker)}
+	at, found := slices.BinarySearchFunc(keys, place, machineindex.Key.Compare)
+	if found {
+		at++
 	}
+	return keys[at:], nil
+}
+
+// listKeys sends machines up to the request's limit, and then the cursor of the next page if there is one.
+func (s *Server) listKeys(keys []machineindex.Key, req *regionv1.ListMachinesRequest, stream regionv1.RegionService_ListMachinesServer) error {
+	paged := req.GetLimit() > 0 || req.GetFrom() != ""
+	left := cmp.Or(int(req.GetLimit()), len(keys))
+	var last *regionv1.Machine
+	var suspects []*regionv1.Machine
 	for part := range slices.Chunk(keys, rowsPerMessage) {
 		found, err := s.Reader.Machines(stream.Context(), part)
 		if err != nil {
@@ -124,20 +108,24 @@ func (s *Server) listPage(keys []machineindex.Key, req *regionv1.ListMachinesReq
 		}
 		var page []*regionv1.Machine
 		for _, m := range found {
-			if !matchesRequest(m, req) {
-				continue
+			switch {
+			case !matchesRequest(m, req):
+			case m.GetSuspect() && !paged:
+				suspects = append(suspects, m)
+			case left == 0: // there is a next page
+				next := &regionv1.ListMachinesResponse{After: last.GetId() + "/" + last.GetWorker()}
+				return errors.Join(sendMachines(stream, page), stream.Send(next))
+			default:
+				page = append(page, m)
+				last = m
+				left--
 			}
-			if left == 0 { // there is a next page
-				return errors.Join(sendMachines(stream, page), stream.Send(&regionv1.ListMachinesResponse{After: last}))
-			}
-			page, last = append(page, m), m.GetId()+"/"+m.GetWorker()
-			left--
 		}
 		if err := sendMachines(stream, page); err != nil {
 			return err
 		}
 	}
-	return nil
+	return sendMachines(stream, suspects)
 }
 
 func sendMachines(stream regionv1.RegionService_ListMachinesServer, list []*regionv1.Machine) error {
