@@ -56,12 +56,13 @@ func ReuseProto(out *regionv1.Machine, m table.Machine, v claim.Verdict, f Facts
 		out = &regionv1.Machine{}
 	}
 	spare := out.GetServices()
+	// Reasons and healths have the same numbers in package claim and in the API.
 	*out = regionv1.Machine{
 		Worker: string(m.Worker), Id: string(m.ID), App: string(m.App),
-		State: stateProto(m.State), Why: whyProto(m.Why),
+		State: stateProto(m.State), Why: regionv1.EndWhy(m.Why),
 		Addresses: m.Addresses, Image: m.Image, Resources: m.Resources, Metadata: m.Metadata,
 		Epoch: m.Epoch, MovedTo: m.MovedTo,
-		Health: healthProto(f.Health.Status), HealthSinceUnixMs: f.Health.Since,
+		Health: regionv1.HealthStatus(f.Health.Status), HealthSinceUnixMs: f.Health.Since,
 		Current: v.Current && f.DisplacedBy == "", DisplacedBy: string(f.DisplacedBy), Routable: len(why) == 0, WhyNot: why,
 		Suspect: (node.Verdict() != evidence.Serves || f.Draining) && m.State != claim.Ended, Draining: f.Draining, Contested: v.Contested,
 		Unconfirmed: f.Unconfirmed || m.State != claim.Ended && (trait.IsUnconfirmed(m.Metadata) || trait.IsRestored(m.Metadata)),
@@ -93,46 +94,11 @@ func stateProto(s claim.State) regionv1.MachineState {
 	return regionv1.MachineState_MACHINE_STATE_UNSPECIFIED
 }
 
-func whyProto(w claim.EndReason) regionv1.EndWhy {
-	switch w {
-	case claim.Withdrawn:
-		return regionv1.EndWhy_END_WHY_WITHDRAWN
-	case claim.Destroyed:
-		return regionv1.EndWhy_END_WHY_DESTROYED
-	case claim.Failed:
-		return regionv1.EndWhy_END_WHY_FAILED
-	case claim.Moved:
-		return regionv1.EndWhy_END_WHY_MOVED
-	case claim.Yielded:
-		return regionv1.EndWhy_END_WHY_YIELDED
-	}
-	return regionv1.EndWhy_END_WHY_UNSPECIFIED
-}
-
-func healthProto(h claim.Health) regionv1.HealthStatus {
-	switch h {
-	case claim.Passing:
-		return regionv1.HealthStatus_HEALTH_STATUS_PASSING
-	case claim.Warning:
-		return regionv1.HealthStatus_HEALTH_STATUS_WARNING
-	case claim.Failing:
-		return regionv1.HealthStatus_HEALTH_STATUS_FAILING
-	}
-	return regionv1.HealthStatus_HEALTH_STATUS_UNSPECIFIED
-}
-
 func checkHealthStatus(h regionv1.HealthStatus) (claim.Health, error) {
-	switch h {
-	case regionv1.HealthStatus_HEALTH_STATUS_UNSPECIFIED:
-		return 0, nil
-	case regionv1.HealthStatus_HEALTH_STATUS_PASSING:
-		return claim.Passing, nil
-	case regionv1.HealthStatus_HEALTH_STATUS_WARNING:
-		return claim.Warning, nil
-	case regionv1.HealthStatus_HEALTH_STATUS_FAILING:
-		return claim.Failing, nil
+	if h < 0 || h > regionv1.HealthStatus_HEALTH_STATUS_FAILING {
+		return 0, fmt.Errorf("health %v is unknown: want passing, warning or failing", h)
 	}
-	return 0, fmt.Errorf("health %v is unknown: want passing, warning or failing", h)
+	return claim.Health(h), nil
 }
 
 // CheckHealth validates one entry of a health report.

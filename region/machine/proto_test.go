@@ -2,6 +2,7 @@ package machine_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
@@ -18,6 +19,21 @@ func TestDrainedMachineIsNotRoutable(t *testing.T) {
 		got := machine.ToProto(m, claim.Verdict{Row: m.Claim("iad"), Current: true}, machine.Facts{})
 		if got.GetRoutable() != (want == nil) || !got.GetCurrent() || !slices.Equal(got.GetWhyNot(), want) {
 			t.Errorf("%s: got %v", metadata, got)
+		}
+	}
+}
+
+func TestReasonsAndHealthsHaveTheNumbersOfTheAPI(t *testing.T) {
+	for why := claim.Withdrawn; why <= claim.Yielded; why++ {
+		got := machine.ToProto(table.Machine{Why: why}, claim.Verdict{}, machine.Facts{}).GetWhy()
+		if got.String() != "END_WHY_"+strings.ToUpper(why.String()) {
+			t.Errorf("%v became %v", why, got)
+		}
+	}
+	for health := claim.Passing; health <= claim.Failing; health++ {
+		got := machine.ToProto(table.Machine{}, claim.Verdict{}, machine.Facts{Health: table.HealthRow{Status: health}}).GetHealth()
+		if got.String() != "HEALTH_STATUS_"+strings.ToUpper(health.String()) {
+			t.Errorf("%v became %v", health, got)
 		}
 	}
 }
