@@ -43,7 +43,7 @@ func newDecider(before *Table, claims []Claim, e Edge) *decider {
 			d.decisions[decision.Pattern] = decision
 		}
 	}
-	slices.SortFunc(d.patterns, comparePatterns)
+	slices.SortFunc(d.patterns, ComparePatterns)
 	for _, p := range d.patterns {
 		slices.SortFunc(d.claims[p], d.compareClaims)
 		d.refuseUnhealthy(p, before)

@@ -15,8 +15,8 @@ const (
 	maxDNSLabel = 63
 )
 
-// privateDomain has the names by which apps call each other. They are never public.
-const privateDomain = "firebreak.internal"
+// PrivateDomain has the names by which apps call each other. They are never public.
+const PrivateDomain = "firebreak.internal"
 
 // Pattern is a set of URLs. Apart from a leading "*.", it has only letters, digits and "._~-/", so it
 // is one word in the configuration of every proxy.
@@ -52,8 +52,8 @@ func checkHost(host string) error {
 		return errors.New("write the host name in ASCII, and an international name in Punycode (xn--)")
 	case len(host) > MaxHost:
 		return fmt.Errorf("the host name is over the limit of %d bytes", MaxHost)
-	case inDomain(host, privateDomain):
-		return fmt.Errorf("names in %s are private, and need no route: use a public name", privateDomain)
+	case inDomain(host, PrivateDomain):
+		return fmt.Errorf("names in %s are private, and need no route: use a public name", PrivateDomain)
 	}
 	labels := strings.Split(strings.TrimPrefix(host, "*."), ".")
 	for _, label := range labels {
@@ -98,8 +98,8 @@ func lower(text string) string {
 
 func inDomain(host, domain string) bool { return host == domain || strings.HasSuffix(host, "."+domain) }
 
-// wildcardOf returns the wildcard that includes a host name, or "" if none can.
-func wildcardOf(host string) string {
+// WildcardOf returns the wildcard that includes a host name, or "" if none can.
+func WildcardOf(host string) string {
 	if dot := strings.IndexByte(host, '.'); dot > 0 {
 		return "*" + host[dot:]
 	}
@@ -112,21 +112,24 @@ func (p Pattern) String() string { return p.Host + p.Path }
 // IsWildcard reports whether the host begins with "*.".
 func (p Pattern) IsWildcard() bool { return strings.HasPrefix(p.Host, "*.") }
 
-func (p Pattern) includes(path string) bool {
-	rest, found := strings.CutPrefix(path, p.Path)
+func (p Pattern) includes(path string) bool { return Includes(p.Path, path) }
+
+// Includes reports whether a path is another one, or lies below it.
+func Includes(prefix, path string) bool {
+	rest, found := strings.CutPrefix(path, prefix)
 	return found && (rest == "" || rest[0] == '/')
 }
 
 // intersect returns the URLs that two patterns have in common, if there are any.
 func (p Pattern) intersect(other Pattern) (Pattern, bool) {
 	shared := p
-	if wildcardOf(other.Host) == p.Host {
+	if WildcardOf(other.Host) == p.Host {
 		shared.Host = other.Host
 	}
 	if p.includes(other.Path) {
 		shared.Path = other.Path
 	}
-	return shared, (other.Host == shared.Host || other.Host == wildcardOf(shared.Host)) && other.includes(shared.Path)
+	return shared, (other.Host == shared.Host || other.Host == WildcardOf(shared.Host)) && other.includes(shared.Path)
 }
 
 // precedes reports whether a pattern is matched before another that has some of its URLs.
@@ -137,6 +140,7 @@ func (p Pattern) precedes(other Pattern) bool {
 	return len(p.Path) > len(other.Path)
 }
 
-func comparePatterns(a, b Pattern) int {
+// ComparePatterns orders patterns by host, and then by path.
+func ComparePatterns(a, b Pattern) int {
 	return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Path, b.Path))
 }

@@ -27,7 +27,7 @@ func (d *decider) check(c Claim) Refusal {
 
 // homeRoutesAgainst returns the home's routes that close the host name of a foreign pattern.
 func (d *decider) homeRoutesAgainst(p Pattern) []Route {
-	routes := slices.Concat(d.home.byHost[p.Host], d.home.byHost[wildcardOf(p.Host)]) // a vacant route may hide a wildcard
+	routes := slices.Concat(d.home.byHost[p.Host], d.home.byHost[WildcardOf(p.Host)]) // a vacant route may hide a wildcard
 	return slices.DeleteFunc(routes, func(r Route) bool { return r.givesWayTo(p) })
 }
 

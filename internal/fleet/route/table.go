@@ -27,7 +27,7 @@ type Site struct {
 
 // NewTable returns the table of an edge with a home, which may be empty. It takes over the slices.
 func NewTable(home string, routes []Route, refusals []Refusal) *Table {
-	slices.SortFunc(routes, func(a, b Route) int { return comparePatterns(a.Pattern, b.Pattern) })
+	slices.SortFunc(routes, func(a, b Route) int { return ComparePatterns(a.Pattern, b.Pattern) })
 	t := &Table{routes: routes, refusals: refusals, byHost: map[string][]Route{}}
 	for _, r := range routes {
 		if t.byHost[r.Host] == nil {
@@ -38,13 +38,13 @@ func NewTable(home string, routes []Route, refusals []Refusal) *Table {
 	for i := range t.sites {
 		s := &t.sites[i]
 		s.Routes = t.byHost[s.Host]
-		if wildcard := wildcardOf(s.Host); wildcard != s.Host {
+		if wildcard := WildcardOf(s.Host); wildcard != s.Host {
 			s.Routes = inherit(home, s.Routes, t.byHost[wildcard])
 		}
 		slices.SortStableFunc(s.Routes, longestFirst)
 		t.byHost[s.Host] = s.Routes
 		for j := range slices.Backward(s.Routes) {
-			fillVacancy(&s.Routes[j], s.Routes[j+1:], t.byHost[wildcardOf(s.Host)])
+			fillVacancy(&s.Routes[j], s.Routes[j+1:], t.byHost[WildcardOf(s.Host)])
 		}
 	}
 	return t
@@ -111,7 +111,7 @@ func (t *Table) site(host string) []Route {
 	if routes := t.byHost[host]; routes != nil {
 		return routes
 	}
-	return t.byHost[wildcardOf(host)]
+	return t.byHost[WildcardOf(host)]
 }
 
 func first(routes []Route, path string) (Route, bool) {

@@ -13,6 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -55,7 +56,7 @@ func Open(cfg Config) (*Server, error) {
 	}
 	var sockets net.ListenConfig
 	if cfg.Resolver != nil {
-		cfg.Domain = privateDomain
+		cfg.Domain = route.PrivateDomain
 		sockets.Control = freeBind // at a boot, the address may come after the edge
 	}
 	z, err := newZone(cfg.Domain, cfg.TTL, cfg.Catalog)

@@ -14,10 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 )
 
-const (
-	privateDomain = "firebreak.internal"
-	privateTTL    = 60 // seconds, of the proxy's address for an app that has machines
-)
+const privateTTL = 60 // seconds, of the proxy's address for an app that has machines
 
 // Resolver makes a Server the resolver of a host's containers. The package comment explains it.
 type Resolver struct {

@@ -1,7 +1,6 @@
 package template
 
 import (
-	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
@@ -81,8 +80,7 @@ func newForeignHosts(before, after *route.Table, home string) map[string]bool {
 	}
 	hosts := map[string]bool{}
 	for _, site := range after.Sites() {
-		_, domain, _ := strings.Cut(site.Host, ".")
-		if !served[site.Host] && !served["*."+domain] {
+		if !served[site.Host] && !served[route.WildcardOf(site.Host)] {
 			hosts[site.Host] = true
 		}
 	}

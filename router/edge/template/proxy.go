@@ -7,11 +7,9 @@ import (
 	"os"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
-
-// privateDomain has the names of the private listener.
-const privateDomain = "firebreak.internal"
 
 // Proxy is the table [proxy] of the edge's configuration, as templates see it.
 type Proxy struct {
@@ -52,7 +50,7 @@ func listenerOf(address string) *Listener {
 }
 
 func (c Config) domain() string {
-	return cmp.Or(strings.ToLower(strings.Trim(c.DNSDomain, ".")), privateDomain)
+	return cmp.Or(strings.ToLower(strings.Trim(c.DNSDomain, ".")), route.PrivateDomain)
 }
 
 func (p *pass) proxy() Proxy {

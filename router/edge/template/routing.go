@@ -135,7 +135,7 @@ func (p *pass) privateApps() (pools []Pool, err error) {
 func (p *pass) privateSites() (sites []Site, err error) {
 	pools, err := p.privateApps()
 	for _, pool := range pools {
-		host := pool.App + "." + privateDomain
+		host := pool.App + "." + route.PrivateDomain
 		r := Route{Host: host, App: pool.App, Service: pool.Service, Protocol: pool.Protocol, own: pool.Pool, pass: p}
 		sites = append(sites, Site{Host: host, Routes: []Route{r}, Private: true})
 	}

@@ -39,7 +39,7 @@ func ParseURL(text string) (URL, error) {
 
 // PrivateApp returns APP if the host is APP.firebreak.internal, and else "".
 func (u URL) PrivateApp() string {
-	app, isPrivate := strings.CutSuffix(u.Host, ".firebreak.internal")
+	app, isPrivate := strings.CutSuffix(u.Host, "."+route.PrivateDomain)
 	if !isPrivate || fleet.App(app).Check() != nil {
 		return ""
 	}
@@ -120,7 +120,7 @@ func (m Match) whyNone() string {
 		return "This private name needs no route: it leads to all machines of app " + m.PrivateApp() + "."
 	case len(edges) == 0:
 		return "No edge has answered, so the route is unknown."
-	case strings.HasSuffix(m.Host, ".firebreak.internal"):
+	case strings.HasSuffix(m.Host, "."+route.PrivateDomain):
 		return none + "a private listener serves only APP.firebreak.internal."
 	case !slices.ContainsFunc(edges, func(e Edge) bool { return e.serves(m.Host) }):
 		return none + "the key proxy.domains allows only " + alarm.JoinNames(domains) + "."

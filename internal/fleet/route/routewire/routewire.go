@@ -24,8 +24,7 @@ const maxReason = 32
 // Encode returns the routes and refusals that a query selects.
 func Encode(t *route.Table, q *routerv1.RouteQuery) *routerv1.RouteTable {
 	out := &routerv1.RouteTable{}
-	_, domain, _ := strings.Cut(q.GetHost(), ".")
-	wildcard := "*." + domain
+	wildcard := route.WildcardOf(q.GetHost())
 	selects := func(host string, apps ...string) bool {
 		return !out.Truncated && (q.GetHost() == "" || host == q.GetHost() || host == wildcard) && (q.GetApp() == "" || slices.Contains(apps, q.GetApp()))
 	}

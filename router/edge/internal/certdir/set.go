@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
 // Certificate is a chain with its key. It is never modified.
@@ -64,8 +65,7 @@ func (s *Set) holdsAt(now time.Time) bool {
 // the exact name, and then the one that expires last. An expired one is better than none, because the
 // host would otherwise be served without TLS.
 func (s *Set) For(host string) *Certificate {
-	_, domain, _ := strings.Cut(host, ".")
-	return s.prefer(s.byName[host], s.byName["*."+domain])
+	return s.prefer(s.byName[host], s.byName[route.WildcardOf(host)])
 }
 
 // NamesOf returns those names of a certificate for which it is the best.

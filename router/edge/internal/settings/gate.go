@@ -173,7 +173,7 @@ func (g *Gate) save() {
 }
 
 func sortedPatterns[V any](m map[route.Pattern]V) []route.Pattern {
-	return slices.SortedFunc(maps.Keys(m), func(a, b route.Pattern) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Path, b.Path)) })
+	return slices.SortedFunc(maps.Keys(m), route.ComparePatterns)
 }
 
 // Version changes with the news.

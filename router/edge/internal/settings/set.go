@@ -23,11 +23,6 @@ func (s *Set) sorted() []*File {
 	return slices.SortedFunc(maps.Values(s.files), func(a, b *File) int { return strings.Compare(a.Path, b.Path) })
 }
 
-func wildcardOf(host string) string {
-	_, domain, _ := strings.Cut(host, ".")
-	return "*." + domain
-}
-
 // Sites returns the sites of a table with their settings, sorted by host.
 func (s *Set) Sites(table *route.Table) []Site { return s.sitesWith(table, nil) }
 
@@ -37,10 +32,10 @@ func (s *Set) sitesWith(table *route.Table, further []*File) []Site {
 	wildcards := map[string]bool{} // that include a host with a route
 	for _, site := range table.Sites() {
 		routes[site.Host] = site.Routes
-		wildcards[wildcardOf(site.Host)] = true
+		wildcards[route.WildcardOf(site.Host)] = true
 	}
 	hasRoute := func(host string) bool {
-		return routes[host] != nil || routes[wildcardOf(host)] != nil || wildcards[host]
+		return routes[host] != nil || routes[route.WildcardOf(host)] != nil || wildcards[host]
 	}
 	all := append(s.sorted(), further...)
 	for _, stray := range s.strays {
@@ -50,14 +45,14 @@ func (s *Set) sitesWith(table *route.Table, further []*File) []Site {
 	for _, f := range all {
 		host := f.Pattern.Host
 		files[host] = append(files[host], f)
-		if inherited := routes[wildcardOf(host)]; routes[host] == nil && inherited != nil {
+		if inherited := routes[route.WildcardOf(host)]; routes[host] == nil && inherited != nil {
 			routes[host] = inherited
 		}
 	}
 	sites := make([]Site, 0, len(routes))
 	for _, host := range slices.Sorted(maps.Keys(routes)) {
 		own := files[host]
-		if wildcard := wildcardOf(host); wildcard != host {
+		if wildcard := route.WildcardOf(host); wildcard != host {
 			own = slices.Concat(files[wildcard], own)
 		}
 		if s.unlisted != nil {
@@ -73,13 +68,13 @@ func (s *Set) Match(table *route.Table, host, path string) (Part, bool) {
 	sites := s.Sites(table)
 	i := slices.IndexFunc(sites, func(s Site) bool { return s.Host == host })
 	if i < 0 {
-		i = slices.IndexFunc(sites, func(s Site) bool { return s.Host == wildcardOf(host) })
+		i = slices.IndexFunc(sites, func(s Site) bool { return s.Host == route.WildcardOf(host) })
 	}
 	if i < 0 {
 		return Part{}, false
 	}
 	for _, p := range sites[i].Parts {
-		if includes(p.Path, path) && includes(p.Rest, strings.ToLower(path[len(p.Path):])) {
+		if route.Includes(p.Path, path) && route.Includes(p.Rest, strings.ToLower(path[len(p.Path):])) {
 			return p, true
 		}
 	}

@@ -60,12 +60,6 @@ func namesOf(files []*File) string {
 	return strings.Join(paths, " and ")
 }
 
-// includes reports whether a path is another one, or lies below it.
-func includes(prefix, path string) bool {
-	rest, found := strings.CutPrefix(path, prefix)
-	return found && (rest == "" || rest[0] == '/')
-}
-
 // ignoresCase reports whether a file concerns other spellings of its path. An exemption does only if it may
 // have a login.
 func (f *File) ignoresCase() bool {
@@ -76,10 +70,10 @@ func (f *File) ignoresCase() bool {
 // spelled as given, and the rest is in any letter case.
 func sumOf(files []*File, start, rest string) Sum {
 	folded := strings.ToLower(start + rest)
-	spelled := func(f *File) bool { return includes(f.Pattern.Path, start) }
+	spelled := func(f *File) bool { return route.Includes(f.Pattern.Path, start) }
 	var s Sum
 	for _, f := range files {
-		if spelled(f) || f.ignoresCase() && includes(strings.ToLower(f.Pattern.Path), folded) {
+		if spelled(f) || f.ignoresCase() && route.Includes(strings.ToLower(f.Pattern.Path), folded) {
 			s.Files = append(s.Files, f)
 		}
 	}
@@ -165,7 +159,7 @@ func partsOf(routes []route.Route, files []*File) []Part {
 		}
 	}
 	for _, f := range files {
-		if i := slices.IndexFunc(routes, func(r route.Route) bool { return includes(r.Path, f.Pattern.Path) }); i >= 0 {
+		if i := slices.IndexFunc(routes, func(r route.Route) bool { return route.Includes(r.Path, f.Pattern.Path) }); i >= 0 {
 			p := parts[i]
 			p.Path = f.Pattern.Path
 			add(p)
@@ -175,7 +169,7 @@ func partsOf(routes []route.Route, files []*File) []Part {
 	for _, f := range files {
 		folded := strings.ToLower(f.Pattern.Path)
 		for _, p := range spelled {
-			if f.ignoresCase() && includes(strings.ToLower(p.Path), folded) {
+			if f.ignoresCase() && route.Includes(strings.ToLower(p.Path), folded) {
 				p.Rest = folded[len(p.Path):]
 				add(p)
 			}
