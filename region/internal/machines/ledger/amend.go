@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
@@ -15,20 +14,10 @@ import (
 
 // Verified returns the ids of this worker's machines that have the trait Verify.
 func (l *Ledger) Verified(ctx context.Context) (ids []fleet.MachineID, err error) {
-	snap, err := l.cfg.Store.Snapshot(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	err = snap.Scan(table.Machines, store.Row{record.Of(string(l.cfg.Worker))}, func(row store.Row, _ record.Position, _ int64) error {
-		c, err := table.ClaimOf(l.cfg.Region, row)
-		if err != nil || !c.IsClaim() {
-			return err
-		}
+	_, err = l.scanClaims(ctx, func(id fleet.MachineID, row store.Row) {
 		if metadata := table.MetadataOf(row); strings.Contains(metadata, `"verify"`) && trait.Of(metadata).Verify {
-			ids = append(ids, c.ID)
+			ids = append(ids, id)
 		}
-		return nil
 	})
 	return ids, err
 }

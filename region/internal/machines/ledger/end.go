@@ -363,17 +363,10 @@ func (l *Ledger) CountSourced(ctx context.Context) (int, error) {
 	if last := l.sourced.Load(); last != nil && last.writes == now.writes && last.of == now.of {
 		return last.n, nil
 	}
-	snap, err := l.cfg.Store.Snapshot(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer snap.Close()
-	err = snap.Scan(table.Machines, store.Row{record.Of(string(l.cfg.Worker))}, func(row store.Row, _ record.Position, _ int64) error {
-		c, err := table.ClaimOf(l.cfg.Region, row)
-		if err == nil && c.IsClaim() && trait.Of(table.MetadataOf(row)).Source != "" {
+	_, err := l.scanClaims(ctx, func(_ fleet.MachineID, row store.Row) {
+		if trait.Of(table.MetadataOf(row)).Source != "" {
 			now.n++
 		}
-		return err
 	})
 	if err != nil {
 		return 0, err
@@ -385,21 +378,12 @@ func (l *Ledger) CountSourced(ctx context.Context) (int, error) {
 // ownClaims returns the machines that this worker claims, and waits until the index
 // contains them too.
 func (l *Ledger) ownClaims(ctx context.Context) (map[fleet.MachineID]table.Machine, error) {
-	snap, err := l.cfg.Store.Snapshot(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
 	out := map[fleet.MachineID]table.Machine{}
-	err = snap.Scan(table.Machines, store.Row{record.Of(string(l.cfg.Worker))}, func(row store.Row, _ record.Position, _ int64) error {
-		m, err := table.MachineOf(row)
-		if m.State != claim.Ended {
-			out[m.ID] = m
-		}
-		return err
+	at, err := l.scanClaims(ctx, func(id fleet.MachineID, row store.Row) {
+		out[id], _ = table.MachineOf(row) // it fails only where ClaimOf does
 	})
 	if err != nil {
 		return nil, err
 	}
-	return out, l.cfg.Index.WaitPosition(ctx, snap.Position())
+	return out, l.cfg.Index.WaitPosition(ctx, at)
 }

@@ -306,14 +306,7 @@ func (l *Ledger) lockWritesIndexed(ctx context.Context) (unlock func(), err erro
 	if unlock, err = l.lockWrites(ctx); err != nil {
 		return nil, err
 	}
-	snap, err := l.cfg.Store.Snapshot(ctx)
-	if err == nil {
-		at := snap.Position()
-		if err = snap.Close(); err == nil {
-			err = l.cfg.Index.WaitPosition(ctx, at)
-		}
-	}
-	if err != nil {
+	if err := l.cfg.Index.CatchUp(ctx); err != nil {
 		unlock()
 		return nil, err
 	}

@@ -259,3 +259,21 @@ func (l *Ledger) scan(snap store.Snapshot, ids []fleet.MachineID, fn func(store.
 	}
 	return nil
 }
+
+// scanClaims calls fn with the row of each machine that this worker claims. It returns the position
+// at which it has read them.
+func (l *Ledger) scanClaims(ctx context.Context, fn func(fleet.MachineID, store.Row)) (store.Position, error) {
+	snap, err := l.cfg.Store.Snapshot(ctx)
+	if err != nil {
+		return store.Position{}, err
+	}
+	defer snap.Close()
+	err = snap.Scan(table.Machines, store.Row{record.Of(string(l.cfg.Worker))}, func(row store.Row, _ record.Position, _ int64) error {
+		c, err := table.ClaimOf(l.cfg.Region, row)
+		if err == nil && c.IsClaim() {
+			fn(c.ID, row)
+		}
+		return err
+	})
+	return snap.Position(), err
+}
