@@ -2,12 +2,9 @@ package docker
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
-	"regexp"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
@@ -21,7 +18,6 @@ type labels struct {
 	settings  labelparser.Settings
 	ports     map[string]port   // by the name of the service
 	protocols map[string]string // by the name of the service
-	meta      map[string]string
 }
 
 // labelled reports whether any label is meant for Firebreak.
@@ -35,7 +31,7 @@ func labelled(all map[string]string) bool {
 }
 
 func parseLabels(all map[string]string) (l labels, err error) {
-	l = labels{ports: map[string]port{}, protocols: map[string]string{}, meta: map[string]string{}}
+	l = labels{ports: map[string]port{}, protocols: map[string]string{}}
 	l.settings, err = parser.Parse(all, l.set)
 	return l, err
 }
@@ -49,26 +45,19 @@ func (l *labels) set(name, value string) error {
 		return nil
 	case group == "port":
 		return l.setPort(rest, value)
-	case group == "protocol":
-		l.protocols[cmp.Or(rest, "http")] = strings.ToLower(strings.TrimSpace(value))
-		return nil
-	case rest == trait.Key:
-		return errors.New("this metadata key is reserved for Firebreak: choose another")
 	default:
-		l.meta[rest] = value
+		l.protocols[cmp.Or(rest, "http")] = strings.ToLower(strings.TrimSpace(value))
 		return nil
 	}
 }
 
-// serviceName matches the names that an SRV record can have.
-var serviceName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,60}[a-z0-9])?$`)
-
 func (l *labels) setPort(service, value string) error {
+	if err := labelparser.ValidateServiceName(service); err != nil {
+		return err
+	}
 	p, ok := parsePort(strings.TrimSpace(value))
 	_, twice := l.ports[service]
 	switch {
-	case !serviceName.MatchString(service):
-		return errors.New(`want lower-case letters, digits and "-" in the name of the service`)
 	case !ok:
 		return errors.New("want one port inside the container, such as 8080 or 53/udp")
 	case twice:
@@ -76,12 +65,4 @@ func (l *labels) setPort(service, value string) error {
 	}
 	l.ports[service] = p
 	return nil
-}
-
-func (l *labels) metadata() string {
-	if len(l.meta) == 0 {
-		return ""
-	}
-	text, _ := json.Marshal(l.meta) // cannot fail for strings
-	return string(text)
 }

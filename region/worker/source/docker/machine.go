@@ -70,7 +70,7 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 		return worker.Machine{}, err
 	}
 	m := worker.Machine{
-		App: composeApp(c.Config.Labels), Image: c.Config.Image, Release: c.release(), Metadata: l.metadata(),
+		App: composeApp(c.Config.Labels), Image: c.Config.Image, Release: c.release(), Metadata: labelparser.Metadata(l.settings.Meta),
 		Instance: c.ID[:min(len(c.ID), shortID)],
 		Boot:     c.State.StartedAt.UTC().Format(time.RFC3339Nano),
 	}
@@ -82,7 +82,7 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 	if m.App == "" {
 		err = errors.New("the container has no app name: add the label firebreak.app=NAME")
 	}
-	if err = cmp.Or(err, validateTarget(m.Check, m.Services)); err != nil {
+	if err = cmp.Or(err, parser.ValidateCheckedService(&m)); err != nil {
 		if m.Ignored != "" { // a misspelt label may be the cause
 			err = fmt.Errorf("%w; %s", err, m.Ignored)
 		}
@@ -117,27 +117,6 @@ func awaitedService(m *worker.Machine) string {
 		return ""
 	}
 	return s.Name
-}
-
-// validateTarget returns an error unless the check asks a TCP port among the services.
-func validateTarget(c check.Check, services []worker.Service) error {
-	if c == (check.Check{}) {
-		return nil
-	}
-	var names []string
-	for _, s := range services {
-		if s.Protocol == "tcp" {
-			names = append(names, s.Name)
-		}
-	}
-	switch {
-	case names == nil:
-		return errors.New("label firebreak.check: a check needs a TCP port: remove the label, and use HEALTHCHECK")
-	case c.Service != "" && !slices.Contains(names, c.Service):
-		return fmt.Errorf("label firebreak.check.service=%.80q: want one of the container's TCP services: %s",
-			c.Service, strings.Join(names, ", "))
-	}
-	return nil
 }
 
 // health returns the verdict of the container's HEALTHCHECK.

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
@@ -31,8 +30,7 @@ type offer struct {
 	balanced  bool              // it publishes its load balancer instead of its pods
 	aliases   map[string]string // name of a service → name of the Service's port
 	protocols map[string]string // by the name of the service
-	meta      map[string]string
-	metadata  string // meta as JSON
+	metadata  string            // settings.Meta as JSON
 
 	warnings []string
 	refused  []string // why routes are left out
@@ -47,7 +45,7 @@ func newOffer(e export) (*offer, error) {
 	if parser.Disabled(keys) {
 		return nil, nil
 	}
-	o := &offer{export: e, aliases: map[string]string{}, protocols: map[string]string{}, meta: map[string]string{}}
+	o := &offer{export: e, aliases: map[string]string{}, protocols: map[string]string{}}
 	if keys[appLabel] != e.service.Metadata.Labels[appLabel] {
 		o.warn("only the label %s names the app: remove the annotation", appLabel)
 	}
@@ -55,10 +53,10 @@ func newOffer(e export) (*offer, error) {
 	settings, warnings := parser.ParseLeniently(keys, o.set, "home_only", "address")
 	o.settings = settings
 	o.warnings = append(o.warnings, warnings...)
-	if text, _ := json.Marshal(o.meta); len(text) > maxText {
+	if text := labelparser.Metadata(settings.Meta); len(text) > maxText {
 		o.warn("the keys firebreak.meta.KEY have over %d bytes: shorten them", maxText)
-	} else if len(o.meta) > 0 {
-		o.metadata = string(text)
+	} else {
+		o.metadata = text
 	}
 	if text, _ := json.Marshal(settings.Tags); len(text) > maxText {
 		o.warn("the key firebreak.tags has over %d bytes: shorten it", maxText)
@@ -91,13 +89,8 @@ func (o *offer) set(name, value string) error {
 		return o.setAddress(word)
 	case group == "port":
 		return o.setPort(cmp.Or(rest, "http"), word)
-	case group == "protocol":
-		return o.setProtocol(cmp.Or(rest, "http"), word)
-	case rest == trait.Key:
-		return errors.New("this metadata key is reserved for Firebreak: choose another")
 	default:
-		o.meta[rest] = value
-		return nil
+		return o.setProtocol(cmp.Or(rest, "http"), word)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
 	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
 // appProtocols has the values of appProtocol that say what a proxy must speak. Others mean TCP.
@@ -23,23 +23,20 @@ var appProtocols = map[string]string{
 	"h2c": "h2c", "kubernetes.io/h2c": "h2c", "http2": "h2c", "grpc": "h2c",
 }
 
-// validName matches the names that an SRV record can have.
-var validName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,60}[a-z0-9])?$`)
-
 func (p port) name() string { return cmp.Or(p.Name, "http") }
 func (p port) isTCP() bool  { return p.Protocol == "" || p.Protocol == "TCP" }
 
 // setPort gives a further name to the port with this name, number or target port.
 func (o *offer) setPort(service, value string) error {
+	if err := labelparser.ValidateServiceName(service); err != nil {
+		return err
+	}
 	ports := o.service.Spec.Ports
 	i := slices.IndexFunc(ports, func(p port) bool { return p.name() == value || strconv.Itoa(p.Port) == value })
 	if i < 0 {
 		i = slices.IndexFunc(ports, func(p port) bool { return fmt.Sprint(p.TargetPort) == value })
 	}
-	switch {
-	case !validName.MatchString(service):
-		return errors.New(`want lower-case letters, digits and "-" in the name of the service`)
-	case i < 0:
+	if i < 0 {
 		return errors.New("want the name or number of one of the Service's ports")
 	}
 	o.aliases[service] = ports[i].name()

@@ -22,7 +22,7 @@ func (e *entry) describe() []consulnomad.Registration {
 			ID: e.machineID(in), Name: in.ServiceName, Address: in.Address, Ports: consulnomad.Port(in.Port),
 			Tags: in.Tags, Weights: in.block.Weights, Checks: e.checks(in), Local: true,
 		}
-		r.Meta, r.Warnings = e.metaOf(in.block, in.service)
+		r.Meta, r.Warning = e.metaOf(in.block, in.service)
 		if len(r.Ports) > 0 {
 			r.Ports[0].Name, r.Rival = e.portName(in)
 		}

@@ -16,7 +16,7 @@ import (
 // metaOf returns the meta of a block. A registration has none, so the variables are filled in here.
 // A key with an unknown variable is left out, with a warning. A setting stays, and so becomes an
 // error: the machine must not be published without it.
-func (e *entry) metaOf(b block, s service) (meta map[string]string, warnings []string) {
+func (e *entry) metaOf(b block, s service) (meta map[string]string, warning string) {
 	given := b.Meta
 	if e.DeploymentStatus.Canary && len(b.CanaryMeta) > 0 {
 		given = b.CanaryMeta
@@ -28,11 +28,11 @@ func (e *entry) metaOf(b block, s service) (meta map[string]string, warnings []s
 		unknown := cmp.Or(variable.FindString(key), variable.FindString(value))
 		if unknown == "" || consulnomad.IsSetting(key) {
 			meta[key] = value
-		} else if warnings == nil {
-			warnings = []string{fmt.Sprintf("meta %.80q: only Nomad knows the value of %.80q: put it into a tag instead", key, unknown)}
+		} else if warning == "" {
+			warning = fmt.Sprintf("meta %.80q: only Nomad knows the value of %.80q: put it into a tag instead", key, unknown)
 		}
 	}
-	return meta, warnings
+	return meta, warning
 }
 
 // expand fills in the variables whose values are in the allocation. The others stay as they are.

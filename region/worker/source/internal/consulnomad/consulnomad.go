@@ -31,8 +31,8 @@ type Registration struct {
 	Boot     string
 	Image    string
 
-	Local    bool     // it runs on this host, even if its address is none of the host's
-	Warnings []string // for an alarm; each names its remedy
+	Local   bool   // it runs on this host, even if its address is none of the host's
+	Warning string // for an alarm; it names its remedy
 
 	Private string // why it is published only if it opts in; empty if it need not
 	Origin  string // see worker.Machine; it does not count if the settings name the app
@@ -86,7 +86,8 @@ func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.M
 				"tag each service that takes requests with firebreak.service=http, and the others with firebreak.service=NAME", r.Rival)
 		}
 		m.Services = uniqueServices(m.Services)
-		m.Ignored = joinWarnings(slices.Concat([]string{m.Ignored, dropped}, r.Warnings))
+		labelparser.Warn(&m, dropped)
+		labelparser.Warn(&m, r.Warning)
 		if m.Err = err; err == nil {
 			m.Addresses, m.Err = c.hosts.addresses(r.Address)
 			m.Keep = m.Err != nil
@@ -139,10 +140,6 @@ func uniqueServices(all []worker.Service) (unique []worker.Service) {
 		}
 	}
 	return unique
-}
-
-func joinWarnings(all []string) string {
-	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
 }
 
 // Port returns the ports of a registration that has one port without a name. Zero means none.

@@ -1,7 +1,6 @@
 package consulnomad
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -33,7 +32,7 @@ func applyMeta(m *worker.Machine, meta map[string]string, tags ...string) (enabl
 			labelparser.Warn(m, fmt.Sprintf("meta %s: no such key: change it to %s", key, strings.ReplaceAll(key, ".", "-")))
 		}
 	}
-	return true, validateCheckedService(m)
+	return true, parser.ValidateCheckedService(m)
 }
 
 // metadata returns the keys that are no settings as a JSON object, or "" if there are none.
@@ -42,11 +41,7 @@ func metadata(meta map[string]string) string {
 	maps.DeleteFunc(rest, func(key, _ string) bool {
 		return metaParser.Owns(key) || strings.HasPrefix(key, "firebreak.check") // misspelt, but it may have a secret
 	})
-	if len(rest) == 0 {
-		return ""
-	}
-	text, _ := json.Marshal(rest) // cannot fail for strings
-	return string(text)
+	return labelparser.Metadata(rest)
 }
 
 // setService applies the key "service" or "protocol" to the first service, and "protocol.NAME" to
@@ -65,27 +60,6 @@ func setService(services []worker.Service, name, value string) error {
 			return errors.New("the registration has no port of this name: for its first port, end the key with protocol")
 		}
 		services[i].Protocol = value
-	}
-	return nil
-}
-
-// validateCheckedService returns an error if m has a check, but not the TCP port that it asks.
-func validateCheckedService(m *worker.Machine) error {
-	if m.Check.Kind == "" {
-		return nil
-	}
-	var names []string
-	for _, s := range m.Services {
-		if !strings.EqualFold(s.Protocol, "udp") {
-			names = append(names, s.Name)
-		}
-	}
-	switch {
-	case len(names) == 0:
-		return errors.New("meta firebreak-check: a check needs a TCP port: remove the key, or register a port")
-	case m.Check.Service != "" && !slices.Contains(names, m.Check.Service):
-		return fmt.Errorf("meta firebreak-check-service = %.80q: want one of the registration's TCP services: %s",
-			m.Check.Service, strings.Join(names, ", "))
 	}
 	return nil
 }

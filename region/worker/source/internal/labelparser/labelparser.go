@@ -24,6 +24,7 @@ package labelparser
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -56,6 +57,8 @@ type Settings struct {
 	Check        check.Check // valid, but the source must see that its Service exists
 	NoCheck      bool        // the key check says none
 	Ignored      string      // names the unknown keys
+
+	Meta map[string]string // Apply leaves it to the source: see [Metadata]
 }
 
 // Apply copies the settings to m. It keeps m's app and weight unless they are set, and adds to its tags.
@@ -132,6 +135,26 @@ func (s *Settings) setCheck(name, value string) (err error) {
 	}
 	s.Check = c
 	return nil
+}
+
+func (s *Settings) setMeta(key, value string) error {
+	if key == trait.Key {
+		return errors.New("this metadata key is reserved for Firebreak: choose another")
+	}
+	if s.Meta == nil {
+		s.Meta = map[string]string{}
+	}
+	s.Meta[key] = value
+	return nil
+}
+
+// Metadata returns keys as a JSON object, or "" if there are none.
+func Metadata(keys map[string]string) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(keys) // cannot fail for strings
+	return string(text)
 }
 
 func sortedSet(all []string) []string {

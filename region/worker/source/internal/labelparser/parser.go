@@ -22,7 +22,8 @@ type Parser struct {
 }
 
 // Labels returns a parser for the labels of containers. own are the keys that only this source has,
-// without the prefix. A last part in capitals stands for any text, as in "port.NAME".
+// without the prefix. A last part in capitals stands for any text, as in "port.NAME". If own has
+// "meta.KEY", the parser itself reads those keys, into Settings.Meta.
 func Labels(own ...string) Parser {
 	return Parser{syntax: labelSyntax, names: slices.Concat(shared, own)}
 }
@@ -88,6 +89,8 @@ func (p Parser) set(s *Settings, e entry, setOwn func(name, value string) error)
 		return errors.New("want a value that is not empty and has no ${…}")
 	case slices.Contains(shared, e.name) || strings.HasPrefix(e.name, headerPrefix):
 		return s.set(e.name, value)
+	case strings.HasPrefix(e.name, "meta."):
+		return s.setMeta(strings.TrimPrefix(e.name, "meta."), e.value)
 	}
 	return setOwn(e.name, e.value)
 }

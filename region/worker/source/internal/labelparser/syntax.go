@@ -11,7 +11,8 @@ type syntax struct {
 	templated bool                     // an empty value or a ${…} is what a template failed to fill in
 
 	// The words of messages.
-	noun, item, equals, noCheck string
+	noun, item, equals, noCheck, noPort string
+	noService                           string // a format for the checked service, and the list of TCP services
 }
 
 var labelSyntax = syntax{
@@ -21,7 +22,9 @@ var labelSyntax = syntax{
 	typos:  true,
 
 	noun: "label", item: "label", equals: "=",
-	noCheck: "the container has no check: add a label such as firebreak.check=http:/healthz",
+	noCheck:   "the container has no check: add a label such as firebreak.check=http:/healthz",
+	noPort:    "label firebreak.check: a check needs a TCP port: remove the label, and use HEALTHCHECK",
+	noService: "label firebreak.check.service=%.80q: want one of the container's TCP services: %s",
 }
 
 var metaSyntax = syntax{
@@ -31,7 +34,9 @@ var metaSyntax = syntax{
 	templated: true,
 
 	noun: "meta", item: "key", equals: " = ",
-	noCheck: `the meta has no check: add a key such as firebreak-check = "http:/healthz"`,
+	noCheck:   `the meta has no check: add a key such as firebreak-check = "http:/healthz"`,
+	noPort:    "meta firebreak-check: a check needs a TCP port: remove the key, or register a port",
+	noService: "meta firebreak-check-service = %.80q: want one of the registration's TCP services: %s",
 }
 
 var tagSyntax = syntax{
