@@ -165,9 +165,10 @@ func New(cfg Config) (*Edge, error) {
 	cfg.Logger, cfg.Registry = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Registry, prometheus.NewRegistry())
 	e := &Edge{cfg: cfg, opened: time.Now(), routes: cfg.servesRoutes() || template.NeedRoutes(cfg.Templates)}
 	e.https = e.newCertificateWatcher()
-	if err := errors.Join(e.openCatalog(), e.openFacts(), cfg.Registry.Register(gauges{e})); err != nil {
+	if err := errors.Join(e.openCatalog(), e.openFacts()); err != nil {
 		return nil, err
 	}
+	e.registerGauges()
 	e.openGate()
 	var opened []io.Closer
 	for _, open := range []func() (io.Closer, error){e.openDNS, e.openResolver, e.openAdmin, e.openCounts, e.openTemplates, e.openPools, e.openXDS, e.openMetrics} {

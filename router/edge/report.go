@@ -43,7 +43,7 @@ func (e *Edge) currentReport() catalog.Report {
 	})
 	r := catalog.Report{
 		Version: e.cfg.Version, NotReady: e.Ready() != nil, CertificateEnds: e.cfg.Identity.NotAfter(), ServesAllApps: e.servesAllApps(),
-		Permanent: !e.cfg.ShortLived, MapAge: e.mapAge(), Metrics: e.scrapeAddress(), Facts: e.facts.Facts(raised[:min(len(raised), maxAlarms)]),
+		Permanent: !e.cfg.ShortLived, MapAge: max(e.catalogAge(), e.lag.age()), Metrics: e.scrapeAddress(), Facts: e.facts.Facts(raised[:min(len(raised), maxAlarms)]),
 	}
 	r.Facts.Warnings = slices.Concat(e.drainWarning(), e.routeWarnings(), e.gate.Warnings(), e.https.Result().Warnings, e.templates.Warnings(time.Now())).Proto()
 	r.Facts.RouteSettings = e.routeSettings()
@@ -80,11 +80,10 @@ func hasNews(before, now catalog.Report) bool {
 		!proto.Equal(steady(before), steady(now))
 }
 
-// mapAge returns how long the proxy has routed by an old map, because no router answers or
-// because it does not take updates.
-func (e *Edge) mapAge() time.Duration {
+// catalogAge returns how long no router has answered.
+func (e *Edge) catalogAge() time.Duration {
 	noApp, _ := e.catalog.Lookup("") // its age is that of the catalog
-	return max(noApp.Age, e.lag.age())
+	return noApp.Age
 }
 
 // proxyLag measures how long the proxy has not taken what the catalog shows. Safe for

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
@@ -66,20 +64,11 @@ func (e *Edge) servesAllApps() bool {
 	return e.cfg.Apps.All() && feedsProxy
 }
 
-var (
-	routesDesc  = prometheus.NewDesc("firebreak_edge_routes", "Routes of this edge, vacant ones included.", nil, nil)
-	vacantDesc  = prometheus.NewDesc("firebreak_edge_vacant_routes", "Routes that no machine claims. They answer 503.", nil, nil)
-	refusedDesc = prometheus.NewDesc("firebreak_edge_refused_claims", "Claims on routes that this edge refuses, at most 1,000. 'firebreak route list' says why.", nil, nil)
-)
-
-func collectRoutes(ch chan<- prometheus.Metric, table *route.Table) {
-	vacant := 0
-	for _, r := range table.All() {
+func (e *Edge) vacantRoutes() (n int) {
+	for _, r := range backend.Routes(e.catalog).All() {
 		if r.Vacant() {
-			vacant++
+			n++
 		}
 	}
-	ch <- prometheus.MustNewConstMetric(routesDesc, prometheus.GaugeValue, float64(len(table.All())))
-	ch <- prometheus.MustNewConstMetric(vacantDesc, prometheus.GaugeValue, float64(vacant))
-	ch <- prometheus.MustNewConstMetric(refusedDesc, prometheus.GaugeValue, float64(len(table.Refusals())))
+	return n
 }

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/patience"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/certwatch"
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 	"github.com/firebreak-dev/firebreak/router/internal/scope"
@@ -176,29 +178,25 @@ func (e *Edge) remarks() (lines []string) {
 	return append(lines, e.allAlarms().Texts()...)
 }
 
-// gauges are the metrics that are computed when Prometheus reads them.
-type gauges struct{ e *Edge }
-
-var (
-	alarmsDesc = prometheus.NewDesc("firebreak_edge_alarms", "Active alarms of this edge. /readyz lists them, and so does 'firebreak status' while a router answers.", nil, nil)
-	ageDesc    = prometheus.NewDesc("firebreak_edge_router_silent_seconds", "Time since this edge was last connected to a router; 0 while it is connected.", nil, nil)
-)
-
-// Describe implements [prometheus.Collector].
-func (gauges) Describe(ch chan<- *prometheus.Desc) {
-	ch <- alarmsDesc
-	ch <- ageDesc
-	ch <- routesDesc
-	ch <- vacantDesc
-	ch <- refusedDesc
-	ch <- httpsDesc
-}
-
-// Collect implements [prometheus.Collector].
-func (g gauges) Collect(ch chan<- prometheus.Metric) {
-	noApp, _ := g.e.catalog.Lookup("") // its age is that of the catalog
-	ch <- prometheus.MustNewConstMetric(alarmsDesc, prometheus.GaugeValue, float64(len(g.e.allAlarms())))
-	ch <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, noApp.Age.Seconds())
-	collectRoutes(ch, backend.Routes(g.e.catalog))
-	collectHTTPS(ch, g.e.https.Result())
+// registerGauges registers the metrics that are computed when Prometheus reads them.
+func (e *Edge) registerGauges() {
+	f := promauto.With(e.cfg.Registry)
+	count := func(name, help string, labels prometheus.Labels, value func() int) {
+		f.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, func() float64 { return float64(value()) })
+	}
+	count("firebreak_edge_alarms", "Active alarms of this edge. /readyz lists them, and so does 'firebreak status' while a router answers.",
+		nil, func() int { return len(e.allAlarms()) })
+	count("firebreak_edge_routes", "Routes of this edge, vacant ones included.",
+		nil, func() int { return len(backend.Routes(e.catalog).All()) })
+	count("firebreak_edge_vacant_routes", "Routes that no machine claims. They answer 503.", nil, e.vacantRoutes)
+	count("firebreak_edge_refused_claims", "Claims on routes that this edge refuses, at most 1,000. 'firebreak route list' says why.",
+		nil, func() int { return len(backend.Routes(e.catalog).Refusals()) })
+	for _, cause := range certwatch.Causes {
+		count("firebreak_edge_https_problems",
+			"Host names without a usable certificate, and certificates that expire soon or lack their chain, by the cause of their warning.",
+			prometheus.Labels{"cause": string(cause)}, func() int { return e.https.Result().Counts[cause] })
+	}
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "firebreak_edge_router_silent_seconds", Help: "Time since this edge was last connected to a router; 0 while it is connected.",
+	}, func() float64 { return e.catalogAge().Seconds() })
 }
