@@ -258,7 +258,7 @@ func (n *Node) Addresses() Addresses {
 func (n *Node) StopProbes() { n.probes.Stop() }
 
 // LookAtSchema checks the schema files at once instead of within a second, and reports
-// whether it loaded them. It blocks until Run is called.
+// whether it loaded them.
 func (n *Node) LookAtSchema(ctx context.Context) (loaded bool, err error) {
 	return n.schemaFiles.ReloadNow(ctx)
 }

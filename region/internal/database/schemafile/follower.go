@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
@@ -50,14 +51,14 @@ type Config struct {
 // use.
 type Follower struct {
 	// Set by Open, then constant.
-	cfg            Config
-	load           loadFunc
-	reloadRequests chan chan<- reloadResult // requests for an immediate check; the result is sent to the channel
+	cfg  Config
+	load loadFunc
+	busy chan struct{} // full while the files are checked
 	// waitFirst returns once the files may be loaded for the first time. It is nil if Open
 	// has loaded them, or if there is no directory.
 	waitFirst func(context.Context) error
 
-	last atomic.Pointer[schemaFiles] // nil before the first check; written by Open and then by Run
+	last atomic.Pointer[schemaFiles] // nil before the first check; written while busy is full
 }
 
 // schemaFiles is the result of the last check of the directory.
@@ -71,12 +72,6 @@ type schemaFiles struct {
 
 // errPending is the reason why a node that is new in its region is not ready.
 var errPending = errors.New("the node is waiting for the region's schema from its peers, and will then load its schema files")
-
-// reloadResult is the result of a requested check of the files.
-type reloadResult struct {
-	loaded bool
-	err    error
-}
 
 // Open loads the schema files at the start. A node with seeds delays that until Run. If it
 // has loaded files before, it waits until it may write. If it is new in its region, or
@@ -109,7 +104,7 @@ func Open(ctx context.Context, cfg Config) (*Follower, error) {
 }
 
 func newFollower(cfg Config) *Follower {
-	f := &Follower{cfg: cfg, reloadRequests: make(chan chan<- reloadResult)}
+	f := &Follower{cfg: cfg, busy: make(chan struct{}, 1)}
 	f.load = f.loadIntoDB
 	return f
 }
@@ -130,6 +125,12 @@ func (f *Follower) loadAtStart(ctx context.Context, before bool) error {
 // reload reads the files and loads them if they have changed. It retries refused files
 // if `asked` is set, or after schemaRetryInterval if the reason may pass.
 func (f *Follower) reload(ctx context.Context, asked bool) (loaded bool, err error) {
+	select {
+	case f.busy <- struct{}{}:
+		defer func() { <-f.busy }()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
 	files, err := sqlfile.ReadDir(f.cfg.Dir)
 	if err != nil {
 		f.last.Store(&schemaFiles{refusal: err.Error(), mayPass: true})
@@ -156,7 +157,7 @@ func (f *Follower) reload(ctx context.Context, asked bool) (loaded bool, err err
 	return err == nil, err
 }
 
-// Run checks the files every schemaInterval and on request. Refused files leave the
+// Run checks the files every schemaInterval. Refused files leave the
 // schema unchanged; status shows the reason.
 func (f *Follower) Run(ctx context.Context) error {
 	if f.waitFirst != nil && f.waitFirst(ctx) == nil {
@@ -165,52 +166,25 @@ func (f *Follower) Run(ctx context.Context) error {
 		}
 		f.cfg.OnFirstLoad()
 	}
-	for {
-		var looks <-chan time.Time // never fires without a directory
-		if f.cfg.Dir != "" {
-			looks = beat.Next(schemaInterval)
-		}
-		var answer chan<- reloadResult
-		select {
-		case <-ctx.Done():
-			return nil
-		case answer = <-f.reloadRequests:
-		case <-looks:
-		}
-		if f.cfg.Dir == "" {
-			answer <- reloadResult{}
-			continue
-		}
+	for f.cfg.Dir != "" && backoff.Wait(ctx, beat.Until(schemaInterval)) == nil {
 		before := f.Refused()
-		loaded, err := f.reload(ctx, answer != nil)
+		loaded, err := f.reload(ctx, false)
 		switch {
-		case answer != nil:
-			answer <- reloadResult{loaded, err}
 		case loaded:
 			f.cfg.Logger.Info("loaded the schema files", "dir", f.cfg.Dir)
 		case err != nil && ctx.Err() == nil && f.Refused() != before: // otherwise it was logged before
 			f.cfg.Logger.Error("cannot load the schema files: the schema is unchanged", "err", err)
 		}
 	}
+	return nil
 }
 
-// ReloadNow requests an immediate check of the files and returns its result.
+// ReloadNow checks the files at once, and reports whether it has loaded them.
 func (f *Follower) ReloadNow(ctx context.Context) (loaded bool, err error) {
-	if err := f.Pending(); err != nil {
+	if err := f.Pending(); err != nil || f.cfg.Dir == "" {
 		return false, err
 	}
-	answer := make(chan reloadResult, 1) // capacity 1, so that Run never blocks
-	select {
-	case f.reloadRequests <- answer:
-	case <-ctx.Done():
-		return false, ctx.Err()
-	}
-	select {
-	case l := <-answer:
-		return l.loaded, l.err
-	case <-ctx.Done():
-		return false, ctx.Err()
-	}
+	return f.reload(ctx, true)
 }
 
 // Pending returns an error while there is a directory whose files were not checked yet.
