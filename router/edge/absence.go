@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
 const (
@@ -27,19 +26,14 @@ type proxyAbsence struct {
 // run calls find again and again until ctx ends. find returns what is absent, or nil.
 func (a *proxyAbsence) run(ctx context.Context, find func(context.Context) *alarm.Finding) error {
 	seen := time.Now()
-	for {
+	return repeat(ctx, findProxyEvery, func() {
 		if finding := find(ctx); finding == nil {
 			seen = time.Now()
 			a.finding.Store(nil)
 		} else if time.Since(seen) >= maxAbsence {
 			a.finding.Store(finding)
 		}
-		select {
-		case <-beat.Next(findProxyEvery):
-		case <-ctx.Done():
-			return nil
-		}
-	}
+	})
 }
 
 func (a *proxyAbsence) alarms() alarm.Findings {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
@@ -24,17 +25,21 @@ const (
 func (e *Edge) report(ctx context.Context) error {
 	var sent catalog.Report
 	var sentAt time.Time
-	for {
+	return repeat(ctx, lookEvery, func() {
 		if r := e.currentReport(); time.Since(sentAt) >= reportEvery || hasNews(sent, r) {
 			e.catalog.SetReport(r)
 			sent, sentAt = r, time.Now()
 		}
-		select {
-		case <-beat.Next(lookEvery):
-		case <-ctx.Done():
-			return nil
-		}
+	})
+}
+
+// repeat calls do at once, and then at each beat of a period. It returns nil when ctx ends.
+func repeat(ctx context.Context, period time.Duration, do func()) error {
+	do()
+	for backoff.Wait(ctx, beat.Until(period)) == nil {
+		do()
 	}
+	return nil
 }
 
 func (e *Edge) currentReport() catalog.Report {
@@ -95,17 +100,12 @@ type proxyLag struct {
 // run calls taken again and again until ctx ends. taken returns nil once the proxy has taken
 // all changes so far.
 func (l *proxyLag) run(ctx context.Context, taken func(context.Context) error) error {
-	for {
+	return repeat(ctx, lookEvery, func() {
 		l.since.CompareAndSwap(nil, new(time.Now()))
 		if taken(ctx) == nil {
 			l.since.Store(nil)
 		}
-		select {
-		case <-beat.Next(lookEvery):
-		case <-ctx.Done():
-			return nil
-		}
-	}
+	})
 }
 
 // age returns zero during the time that an ordinary update may take.
