@@ -144,9 +144,7 @@ func (r *Reseeder) Prepare(
 // userTables omits the built-in tables, whose rows workers send again, and tables that
 // exist on one node only.
 func userTables(all []schema.Table) []schema.Table {
-	return slices.DeleteFunc(slices.Clone(all), func(t schema.Table) bool {
-		return t.Kind == 0 || slices.ContainsFunc(table.All(), func(own schema.Table) bool { return own.Name == t.Name })
-	})
+	return slices.DeleteFunc(slices.Clone(all), func(t schema.Table) bool { return !table.IsUsers(t) })
 }
 
 // Begin schedules the reseed and makes Run return ErrRestart. `back` is a former generation

@@ -16,12 +16,11 @@ type Replica struct {
 
 // Replica returns the worker's state as a replica, if it has ever been one.
 func (w Worker) Replica() (r Replica, ok bool) {
-	var fields map[string]json.RawMessage
-	if !strings.Contains(w.Capacity, `"term"`) || json.Unmarshal([]byte(w.Capacity), &fields) != nil {
+	if !strings.Contains(w.Capacity, `"term"`) {
 		return Replica{}, false
 	}
 	r.Term = -1
-	if json.Unmarshal(fields[trait.Key], &r) != nil || r.Term < 0 {
+	if json.Unmarshal(objectOf(w.Capacity)[trait.Key], &r) != nil || r.Term < 0 {
 		return Replica{}, false
 	}
 	return r, true

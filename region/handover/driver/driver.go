@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -154,16 +152,13 @@ func (d *Driver) advance(ctx context.Context, open map[fleet.MachineID]watch.Han
 	for _, q := range ready {
 		of[q.Winner.Location.Worker] = append(of[q.Winner.Location.Worker], q)
 	}
-	var asks errgroup.Group
+	var asks sync.WaitGroup
 	for worker, all := range of {
 		for part := range slices.Chunk(all, maxRunsQuestions) {
-			asks.Go(func() error {
-				d.askWinner(ctx, worker, part)
-				return nil
-			})
+			asks.Go(func() { d.askWinner(ctx, worker, part) })
 		}
 	}
-	_ = asks.Wait()
+	asks.Wait()
 	d.withCore(func(c *handover.Core) { more = len(c.Machines()) > 0 })
 	d.cfg.Changed.Fire()
 	return more

@@ -6,9 +6,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -75,22 +75,17 @@ func (b *Barrier) Wait(
 	}
 	left := time.Until(deadline)
 	left -= min(answerMargin, left/4)
-	var here, there []*regionv1.Lack
+	var there []*regionv1.Lack
 	var notAsked []string
-	var both errgroup.Group
-	both.Go(func() (err error) {
-		here, err = b.waitHere(ctx, points, left)
-		return err
-	})
+	var asked sync.WaitGroup
 	if scope == regionv1.WaitScope_WAIT_SCOPE_REGION {
 		live := peer.Live(b.Mesh)
-		notAsked = b.membersExcept(ctx, live)
-		both.Go(func() error {
-			there = b.waitPeers(ctx, live, points, left)
-			return nil
-		})
+		asked.Go(func() { there = b.waitPeers(ctx, live, points, left) })
+		asked.Go(func() { notAsked = b.membersExcept(ctx, live) })
 	}
-	if err := both.Wait(); err != nil {
+	here, err := b.waitHere(ctx, points, left)
+	asked.Wait()
+	if err != nil {
 		return nil, err
 	}
 	return &regionv1.WaitResponse{Reached: len(here)+len(there) == 0, Lacks: append(here, there...), NotAsked: notAsked}, nil
@@ -118,9 +113,9 @@ func (b *Barrier) waitPeers(ctx context.Context, peers []record.Node, points []r
 	}
 	question := append([]byte{peer.WaitTag}, body...)
 	found := make([][]*regionv1.Lack, len(peers))
-	var asked errgroup.Group
+	var asked sync.WaitGroup
 	for i, node := range peers {
-		asked.Go(func() error {
+		asked.Go(func() {
 			var answer regionv1.WaitResponse
 			body, err := b.Mesh.Ask(ctx, node, question)
 			if err == nil {
@@ -130,10 +125,9 @@ func (b *Barrier) waitPeers(ctx context.Context, peers []record.Node, points []r
 			if err != nil {
 				found[i] = []*regionv1.Lack{{Node: string(node), Reason: fmt.Sprintf("unreachable: %v", err)}}
 			}
-			return nil
 		})
 	}
-	_ = asked.Wait() // the functions return no errors
+	asked.Wait()
 	return slices.Concat(found...)
 }
 

@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -26,6 +25,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -74,6 +74,8 @@ type bulkRemoval struct {
 // longer.
 const bulkRemovalShownFor = time.Hour
 
+const maxFileBytes = 1 << 20
+
 // Open reads the last bulk removal. If its file is unreadable, Open logs that and assumes none.
 func Open(cfg Config) *Recorder {
 	r := &Recorder{
@@ -82,11 +84,8 @@ func Open(cfg Config) *Recorder {
 	if abs, err := filepath.Abs(r.machinesFile); err == nil {
 		r.machinesFile = abs // an alarm names this path
 	}
-	b, err := os.ReadFile(r.path)
-	if err == nil {
-		err = json.Unmarshal(b, &r.last)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	var err error
+	if r.last, err = statefile.ReadJSON[bulkRemoval](r.path, maxFileBytes); err != nil {
 		cfg.Logger.Warn("cannot read the record of the last call that withdrew most of this worker's machines", "err", err)
 	}
 	return r

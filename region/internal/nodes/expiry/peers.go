@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
@@ -23,14 +22,14 @@ func (t *Tracker) askPeer(ctx context.Context) {
 	if len(names) == 0 {
 		return
 	}
-	peers := t.livePeers()
+	peers := peer.Live(t.cfg.Mesh)
 	if len(peers) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, peer.AskTimeout)
 	defer cancel()
 	question, _ := json.Marshal(names[:min(len(names), maxAsked)]) // it has only strings
-	answer, err := t.cfg.Mesh.Ask(ctx, peers[rand.N(len(peers))].Node, append([]byte{peer.SilenceTag}, question...))
+	answer, err := t.cfg.Mesh.Ask(ctx, peers[rand.N(len(peers))], append([]byte{peer.SilenceTag}, question...))
 	if err != nil {
 		return // the next question goes to another peer
 	}
@@ -50,8 +49,4 @@ func (t *Tracker) AnswerSilence(_ context.Context, _ record.Node, question []byt
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return json.Marshal(t.core.Silences(names))
-}
-
-func (t *Tracker) livePeers() []mesh.Peer {
-	return slices.DeleteFunc(t.cfg.Mesh.Peers(), func(p mesh.Peer) bool { return !p.IsAlive() })
 }

@@ -26,8 +26,8 @@ func (t *Tracker) ReportContact(ctx context.Context, report *regionv1.ReportCont
 	ctx, cancel := context.WithTimeout(ctx, peer.AskTimeout)
 	defer cancel()
 	var all sync.WaitGroup
-	for _, p := range t.livePeers() {
-		all.Go(func() { _, _ = t.cfg.Mesh.Ask(ctx, p.Node, question) }) // the next report replaces a lost one
+	for _, node := range peer.Live(t.cfg.Mesh) {
+		all.Go(func() { _, _ = t.cfg.Mesh.Ask(ctx, node, question) }) // the next report replaces a lost one
 	}
 	all.Wait()
 	return nil
