@@ -13,17 +13,6 @@ func (p *pass) every(period string) (string, error) {
 		return "", fmt.Errorf("%q: want a duration of at least %v, such as 1m", period, pollEvery)
 	}
 	start := time.Now().Truncate(d)
-	if end := start.Add(d); p.expires.IsZero() || end.Before(p.expires) {
-		p.expires = end
-	}
+	p.outdated = append(p.outdated, func() bool { return time.Since(start) >= d })
 	return start.UTC().Format(time.RFC3339), nil
-}
-
-// takeExpiry reports, once, that a period of the last rendering has ended.
-func (in *inputs) takeExpiry(now time.Time) bool {
-	if in.last.expires.IsZero() || now.Before(in.last.expires) {
-		return false
-	}
-	in.last.expires = time.Time{}
-	return true
 }

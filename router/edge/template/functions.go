@@ -39,7 +39,6 @@ type pass struct {
 
 	routing  routing
 	outdated []func() bool // each reports whether an input outside the catalog's apps has changed
-	expires  time.Time     // the first end of a period of the function every; zero for none
 
 	template  *template.Template
 	attached  map[string]bool   // the names of its attachments

@@ -117,7 +117,7 @@ func (j *job) run(ctx context.Context) {
 			j.findUnmatchedSettings()
 			j.publishUserFiles()
 			for _, t := range j.targets {
-				if t.edited() || t.inputs.outdated() || t.inputs.takeExpiry(time.Now()) {
+				if t.edited() || t.inputs.outdated() {
 					note()
 				}
 				t.updateAlarm(time.Now())
