@@ -216,15 +216,5 @@ func sumKeys(keys []record.Key) uint64 {
 func hashKey(k record.Key) uint64 { return xxh3.HashString(string(k)) }
 
 func hashSuspect(w fleet.Worker, state evidence.Node) uint64 {
-	switch state {
-	case evidence.NodeRestarting:
-		return xxh3.HashString(string(w) + " restarting")
-	case evidence.NodeUnwritable:
-		return xxh3.HashString(string(w) + " unwritable")
-	case evidence.NodeExpired:
-		return xxh3.HashString(string(w) + " expired")
-	case evidence.NodeRevoked:
-		return xxh3.HashString(string(w) + " revoked")
-	}
-	return xxh3.HashString(string(w))
+	return xxh3.HashStringSeed(string(w), uint64(state))
 }
