@@ -105,8 +105,12 @@ func (x *Index) change(id fleet.MachineID, do func()) Effect {
 	now, open := judge(after)
 	t := Effect{CountsChanged: !slices.Equal(shown, now), Handover: len(x.handovers[id])+len(open) > 0}
 	if t.CountsChanged {
-		x.addCounts(shown, -1)
-		x.addCounts(now, +1)
+		for _, app := range shown {
+			addCount(x.counts, app, -1)
+		}
+		for _, app := range now {
+			addCount(x.counts, app, +1)
+		}
 	}
 	if delete(x.handovers, id); len(open) > 0 {
 		x.handovers[id] = open
@@ -144,18 +148,12 @@ func (x *Index) add(e *entry) {
 		x.copies.add(row.App, e)
 	} else {
 		x.apps.add(row.App, e)
-		x.states[row.State]++
 	}
+	x.count(e, +1)
 	if e.kind() == Shown {
 		return
 	}
 	x.workers.add(row.Location.Worker, e)
-	if row.IsClaim() {
-		x.claimed[row.Location.Worker]++
-	}
-	if e.rest.Value().asleep {
-		x.sleeping[row.Location.Worker]++
-	}
 	if isRemovable(row) {
 		x.removable.add(row.Location.Worker, e)
 	}
@@ -179,37 +177,13 @@ func (x *Index) remove(k Key) {
 	if first == nil || first.next == nil {
 		delete(x.several, k.ID)
 	}
-	old := e.row()
-	if e.kind() == Copy {
-		x.copies.remove(old.App, e)
-	} else if x.states[old.State]--; x.states[old.State] == 0 {
-		delete(x.states, old.State)
-	}
-	if e.kind() != Shown && old.IsClaim() {
-		x.claimed[k.Worker]--
-		if x.claimed[k.Worker] == 0 {
-			delete(x.claimed, k.Worker)
-		}
-	}
-	if e.kind() != Shown && e.rest.Value().asleep {
-		x.sleeping[k.Worker]--
-		if x.sleeping[k.Worker] == 0 {
-			delete(x.sleeping, k.Worker)
-		}
-	}
-	x.apps.remove(old.App, e)
-	x.routed.remove(old.App, e)
+	x.count(e, -1)
+	x.copies.remove(e.app.Value(), e)
+	x.apps.remove(e.app.Value(), e)
+	x.routed.remove(e.app.Value(), e)
 	delete(x.excluded, e)
 	x.workers.remove(k.Worker, e)
 	x.removable.remove(k.Worker, e)
-}
-
-// find returns the row with a key, if there is one.
-func (x *Index) find(k Key) (claim.Row, bool) {
-	if e := x.entryOf(k); e != nil {
-		return e.row(), true
-	}
-	return claim.Row{}, false
 }
 
 // entryOf returns the entry with a key, or nil.
@@ -251,11 +225,25 @@ func (x *Index) OpenHandovers() map[fleet.MachineID][]claim.Verdict { return map
 // HandoverOpen reports whether a machine has an open hand-over.
 func (x *Index) HandoverOpen(id fleet.MachineID) bool { return len(x.handovers[id]) > 0 }
 
-func (x *Index) addCounts(shown []fleet.App, sign int) {
-	for _, app := range shown {
-		if x.counts[app] += sign; x.counts[app] == 0 {
-			delete(x.counts, app)
-		}
+// addCount adds n to a count, and removes one that becomes zero.
+func addCount[K comparable](counts map[K]int, key K, n int) {
+	counts[key] += n
+	if counts[key] == 0 {
+		delete(counts, key)
+	}
+}
+
+// count adds a row to the counts if sign is 1, and takes it out if sign is -1.
+func (x *Index) count(e *entry, sign int) {
+	row := e.rest.Value()
+	if row.kind != Copy {
+		addCount(x.states, row.State, sign)
+	}
+	if row.kind != Shown && row.IsClaim() {
+		addCount(x.claimed, row.Location.Worker, sign)
+	}
+	if row.kind != Shown && row.asleep {
+		addCount(x.sleeping, row.Location.Worker, sign)
 	}
 }
 
@@ -332,8 +320,8 @@ func (x *Index) AppOf(k Key) (fleet.App, bool) {
 
 // IsClaim reports whether the row k exists and is a claim.
 func (x *Index) IsClaim(k Key) bool {
-	row, ok := x.find(k)
-	return ok && row.IsClaim()
+	e := x.entryOf(k)
+	return e != nil && e.rest.Value().IsClaim()
 }
 
 // WorkerKeys returns the sorted keys of a worker's rows, including ended ones.
