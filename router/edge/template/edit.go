@@ -1,8 +1,9 @@
 package template
 
 import (
-	"hash/maphash"
 	"time"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
@@ -10,22 +11,10 @@ import (
 // warnOfEditFor is how long an undone edit stays a warning. Programs such as certbot also edit at night.
 const warnOfEditFor = 24 * time.Hour
 
-// knownText recognizes the text that the proxy took last. The zero value knows none.
-type knownText struct {
-	known bool
-	seed  maphash.Seed
-	sum   uint64
-}
-
-func knownTextOf(text []byte) knownText {
-	seed := maphash.MakeSeed()
-	return knownText{true, seed, maphash.Bytes(seed, text)}
-}
-
 // wasEdited reports whether a change finds a file that somebody else has changed or removed. An unfinished
 // change has replaced that file already.
-func (k knownText) wasEdited(c *change) bool {
-	return k.known && !c.unfinished && maphash.Bytes(k.seed, c.old) != k.sum
+func (t *target) wasEdited(c *change) bool {
+	return t.taken != 0 && !c.unfinished && xxh3.Hash(c.old) != t.taken
 }
 
 func (t *target) noteUndoneEdit(now time.Time) {

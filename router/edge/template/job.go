@@ -245,12 +245,11 @@ func (j *job) install(ctx context.Context, changes []*change, errs []error, now 
 		if changes[i] == nil {
 			continue
 		}
-		if refusal == nil && t.taken.wasEdited(changes[i]) {
+		if refusal == nil && t.wasEdited(changes[i]) {
 			t.noteUndoneEdit(now)
 		}
 		if errs[i], t.toFingerprint = err, fingerprintOf(t.To); err == nil && !j.postponed {
-			t.taken = knownTextOf(changes[i].text)
-			t.setCurrent(true)
+			t.setCurrent(changes[i].text, true)
 		}
 	}
 	return refusal

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -30,7 +32,7 @@ type target struct {
 	// Owned by the job.
 	inputs                         *inputs
 	fromFingerprint, toFingerprint string    // fingerprintOf the template and the file at the last look
-	taken                          knownText // the file's text when it was last up to date
+	taken                          uint64    // hash of the file's text when it was last up to date; zero before that
 	printed                        []byte    // the last text for Stdout
 	hints                          []string  // of the last text; they are logged
 	err                            error     // of the last update
@@ -64,8 +66,7 @@ func (t *target) render(ctx context.Context, seen *snapshot) (*change, error) {
 	if err != nil || c.needed() {
 		return c, err
 	}
-	t.taken = knownTextOf(text)
-	t.setCurrent(false)
+	t.setCurrent(text, false)
 	return nil, nil
 }
 
@@ -77,12 +78,13 @@ func (t *target) print(text []byte) error {
 			return err
 		}
 	}
-	t.setCurrent(differs)
+	t.setCurrent(text, differs)
 	return nil
 }
 
-// setCurrent records that the proxy has the last text.
-func (t *target) setCurrent(written bool) {
+// setCurrent records that the proxy has a text.
+func (t *target) setCurrent(text []byte, written bool) {
+	t.taken = xxh3.Hash(text)
 	t.wasCurrent.Store(true)
 	if orders := t.inputs.orders.Load(); orders != nil {
 		orders.Written()
