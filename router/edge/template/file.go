@@ -208,12 +208,3 @@ func remove(path string) error {
 	}
 	return nil
 }
-
-// fingerprintOf returns a text that changes when a file does.
-func fingerprintOf(path string) string {
-	info, err := os.Stat(path)
-	if err != nil {
-		return ""
-	}
-	return fmt.Sprint(info.Size(), info.ModTime().UnixNano())
-}

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/listing"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
@@ -248,7 +249,7 @@ func (j *job) install(ctx context.Context, changes []*change, errs []error, now 
 		if refusal == nil && t.wasEdited(changes[i]) {
 			t.noteUndoneEdit(now)
 		}
-		if errs[i], t.toFingerprint = err, fingerprintOf(t.To); err == nil && !j.postponed {
+		if errs[i], t.toFile = err, listing.Stat(t.To); err == nil && !j.postponed {
 			t.setCurrent(changes[i].text, true)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/listing"
 )
 
 const waitAlarmAfter = 10 * time.Second // of waiting for answers
@@ -30,15 +31,15 @@ type target struct {
 	editUndoneAt atomic.Pointer[time.Time]     // of the last undone edit; nil for none
 
 	// Owned by the job.
-	inputs                         *inputs
-	fromFingerprint, toFingerprint string    // fingerprintOf the template and the file at the last look
-	taken                          uint64    // hash of the file's text when it was last up to date; zero before that
-	printed                        []byte    // the last text for Stdout
-	hints                          []string  // of the last text; they are logged
-	err                            error     // of the last update
-	refused                        error     // names the machines that the files of this proxy lack; nil for none
-	partProblem                    error     // of an app, a route, a certificate or a settings file; nil for none
-	errSince                       time.Time // when the updates began to fail
+	inputs           *inputs
+	fromFile, toFile listing.File // the template and the file at the last look
+	taken            uint64       // hash of the file's text when it was last up to date; zero before that
+	printed          []byte       // the last text for Stdout
+	hints            []string     // of the last text; they are logged
+	err              error        // of the last update
+	refused          error        // names the machines that the files of this proxy lack; nil for none
+	partProblem      error        // of an app, a route, a certificate or a settings file; nil for none
+	errSince         time.Time    // when the updates began to fail
 }
 
 // render returns the change that the file needs, or nil. It prints a text for Stdout itself.
@@ -47,7 +48,7 @@ func (t *target) render(ctx context.Context, seen *snapshot) (*change, error) {
 	if err != nil {
 		// A text that waits for its reload was checked with files that may now be restored.
 		err = errors.Join(err, recoverFile(t.Spec))
-		t.toFingerprint = fingerprintOf(t.To)
+		t.toFile = listing.Stat(t.To)
 		return nil, err
 	}
 	for _, hint := range t.inputs.last.hints {
@@ -100,9 +101,9 @@ func (t *target) setCurrent(text []byte, written bool) {
 
 // edited reports whether somebody has changed the template or the file since the last look.
 func (t *target) edited() bool {
-	from, to := fingerprintOf(t.From), fingerprintOf(t.To)
-	edited := from != t.fromFingerprint || to != t.toFingerprint
-	t.fromFingerprint, t.toFingerprint = from, to
+	from, to := listing.Stat(t.From), listing.Stat(t.To)
+	edited := from != t.fromFile || to != t.toFile
+	t.fromFile, t.toFile = from, to
 	return edited
 }
 

@@ -3,7 +3,10 @@ package template
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/router/edge/internal/listing"
 )
 
 // update renders the templates and installs their texts. It returns the result of each target.
@@ -65,7 +68,7 @@ func (j *job) accept(seen *snapshot, templates string, now time.Time) {
 
 func (j *job) templateFingerprints() (fingerprints string) {
 	for _, t := range j.targets {
-		fingerprints += fingerprintOf(t.From) + ";"
+		fingerprints += fmt.Sprint(listing.Stat(t.From))
 	}
 	return fingerprints
 }
