@@ -13,33 +13,26 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/internal/proxycount"
 )
 
-// Counting says how the proxy lets the edge count its requests, as templates see it.
+// Counting says how the proxy lets the edge count its requests, as templates see it. It is constant once its
+// rendering has ended.
 type Counting struct {
 	Address string // as proxy.count
 	Key     string // the secret that each log line must have
 
 	pass       *pass
-	link       string  // empty until Alive is called
-	nginxLevel *string // nil until NginxLevel is called
-}
-
-// countPlan is what one rendering has arranged for counting. It is constant once that rendering has ended.
-type countPlan struct {
-	targets  map[string]proxycount.Target // by their names in the proxy's configuration
-	obstacle string                       // why requests are not counted nevertheless, with the remedy
+	link       string                       // empty until Alive is called
+	nginxLevel *string                      // nil until NginxLevel is called
+	targets    map[string]proxycount.Target // by their names in the proxy's configuration
+	obstacle   string                       // why requests are not counted nevertheless, with the remedy
 }
 
 // counting returns nil if the edge counts no requests.
 func (p *pass) counting() *Counting {
 	cfg := p.inputs.cfg
-	if cfg.CountKey == "" || p.inputs.to == Stdout {
-		return nil
+	if p.count == nil && cfg.CountKey != "" && p.inputs.to != Stdout {
+		p.count = &Counting{Address: cfg.Proxy.CountAt(), Key: cfg.CountKey, pass: p, targets: map[string]proxycount.Target{}}
 	}
-	if p.count == nil {
-		p.count = &countPlan{targets: map[string]proxycount.Target{}}
-		p.counter = &Counting{Address: cfg.Proxy.CountAt(), Key: cfg.CountKey, pass: p}
-	}
-	return p.counter
+	return p.count
 }
 
 // counted notes that the proxy reports an app's requests under a name, and returns that name. It has no effect
@@ -52,8 +45,7 @@ func (p *pass) counted(name string, app any) string {
 }
 
 func (c *Counting) obstruct(format string, args ...any) {
-	plan := c.pass.count
-	plan.obstacle = cmp.Or(plan.obstacle, fmt.Sprintf(format, args...))
+	c.obstacle = cmp.Or(c.obstacle, fmt.Sprintf(format, args...))
 }
 
 func aliveLinkOf(to string) string { return beside(to, ".edge") }
@@ -95,8 +87,8 @@ func (c *Counting) ClosedApps() (apps []string, err error) {
 // Counted returns what a name in the proxy's configuration stands for.
 func (r *Renderer) Counted(name string) (proxycount.Target, bool) {
 	for _, t := range r.targets {
-		if plan := t.inputs.count.Load(); plan != nil {
-			if target, known := plan.targets[name]; known {
+		if count := t.inputs.count.Load(); count != nil {
+			if target, known := count.targets[name]; known {
 				return target, true
 			}
 		}
@@ -107,8 +99,8 @@ func (r *Renderer) Counted(name string) (proxycount.Target, bool) {
 // NotCounting returns why the files do not have the proxy count its requests, with the remedy, or "" if they do.
 func (r *Renderer) NotCounting() string {
 	for _, t := range r.targets {
-		if plan := t.inputs.count.Load(); plan != nil && t.wasCurrent.Load() {
-			return plan.obstacle
+		if count := t.inputs.count.Load(); count != nil && t.wasCurrent.Load() {
+			return count.obstacle
 		}
 	}
 	if err := r.Ready(); err != nil {

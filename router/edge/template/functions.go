@@ -45,8 +45,7 @@ type pass struct {
 	attaching bool              // it is rendering an attachment
 	poolFiles map[string]string // the texts of Caddy's pool files, by name; nil if it uses none
 
-	counter *Counting  // nil unless it has asked how to count
-	count   *countPlan // likewise
+	count *Counting // nil unless it has asked how to count
 }
 
 // snapshot keeps what the passes of one update have read from the catalog. So all parts of a

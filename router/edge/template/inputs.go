@@ -40,7 +40,7 @@ type inputs struct {
 	caddy    caddyModules
 
 	nginxLogs mention.LogScanner
-	count     atomic.Pointer[countPlan] // of the last rendering that has succeeded; other goroutines read it
+	count     atomic.Pointer[Counting] // of the last rendering that has succeeded; other goroutines read it
 }
 
 type watchedApp struct {
