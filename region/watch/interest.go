@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/zeebo/xxh3"
@@ -216,5 +217,5 @@ func sumKeys(keys []record.Key) uint64 {
 func hashKey(k record.Key) uint64 { return xxh3.HashString(string(k)) }
 
 func hashSuspect(w fleet.Worker, state evidence.Node) uint64 {
-	return xxh3.HashStringSeed(string(w), uint64(state))
+	return xxh3.HashString(fmt.Sprintf("%s %d", w, state))
 }
