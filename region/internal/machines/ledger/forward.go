@@ -18,6 +18,11 @@ func (l *Ledger) Forward(ctx context.Context, id fleet.MachineID, to claim.Locat
 	if to.Region == l.cfg.Region {
 		return out, &HandoverError{id, fmt.Sprintf("worker %v is in this region, so its copy replaces the others by itself", to)}
 	}
+	return l.replaceOwnRow(ctx, id, func(f machineRows) (table.Machine, error) { return l.forwardRow(f, id, to, epoch) })
+}
+
+// replaceOwnRow writes the row that next makes of all rows of a machine.
+func (l *Ledger) replaceOwnRow(ctx context.Context, id fleet.MachineID, next func(machineRows) (table.Machine, error)) (out Written, err error) {
 	unlock, err := l.lockWritesIndexed(ctx)
 	if err != nil {
 		return out, err
@@ -28,7 +33,7 @@ func (l *Ledger) Forward(ctx context.Context, id fleet.MachineID, to claim.Locat
 		if err != nil {
 			return err
 		}
-		m, err := l.forwardRow(f, id, to, epoch)
+		m, err := next(f)
 		if err != nil {
 			return err
 		}

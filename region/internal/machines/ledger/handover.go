@@ -112,34 +112,21 @@ func (l *Ledger) Move(ctx context.Context, id fleet.MachineID, to claim.Location
 	if to.Region == l.cfg.Region {
 		return out, own, &HandoverError{id, fmt.Sprintf("worker %v is in this region: boot a copy of the machine there, and run on that worker: %s --app APP", to, fleet.Command("machine", "takeover", string(id)))}
 	}
-	unlock, err := l.lockWritesIndexed(ctx)
-	if err != nil {
-		return out, own, err
-	}
-	defer unlock()
-	commit, err := l.update(ctx, throttle.Never, func(tx store.Tx) error {
-		f, err := l.readMachine(tx, id)
-		if err != nil {
-			return err
-		}
+	out, err = l.replaceOwnRow(ctx, id, func(f machineRows) (table.Machine, error) {
 		if !f.claimed() {
-			return &UnknownError{ID: id, Worker: l.cfg.Worker}
+			return f.own, &UnknownError{ID: id, Worker: l.cfg.Worker}
 		}
 		if err := l.checkHandover(id, f.rows); err != nil {
-			return err
+			return f.own, err
 		}
 		if f.own.State != claim.Started {
-			return &HandoverError{id, fmt.Sprintf("it is %v on worker %q: only a started machine can be moved", f.own.State, l.cfg.Worker)}
+			return f.own, &HandoverError{id, fmt.Sprintf("it is %v on worker %q: only a started machine can be moved", f.own.State, l.cfg.Worker)}
 		}
 		f.own.MovedTo = to.String()
 		own = f.own.Claim(l.cfg.Region)
-		return tx.Put(table.Machines, f.own.Row())
+		return f.own, nil
 	})
-	if err != nil {
-		return out, own, err
-	}
-	out.add(commit, 1)
-	return out, own, nil
+	return out, own, err
 }
 
 // Destroy ends a machine on every worker of the region. Its id cannot start again for
