@@ -73,8 +73,7 @@ type Prober struct {
 
 	mu                sync.Mutex
 	writeErr          error    // result of the last write of this node's probe
-	samples           []sample // ring buffer of up to maxSamples
-	nextSample        int      // index in samples that is written next
+	samples           []sample // the latest maxSamples, the oldest first
 	newestBeforeStart int64    // newest probe written before this start, in Unix milliseconds; 0 if there is none
 }
 
@@ -249,12 +248,7 @@ func (p *Prober) OnEntry(e store.Entry) {
 		took := max(now.Sub(at), 0)
 		p.propagation.Observe(took.Seconds())
 		p.mu.Lock()
-		if len(p.samples) < maxSamples {
-			p.samples = append(p.samples, sample{now, took})
-		} else {
-			p.samples[p.nextSample] = sample{now, took}
-		}
-		p.nextSample = (p.nextSample + 1) % maxSamples
+		p.samples = append(p.samples[max(0, len(p.samples)+1-maxSamples):], sample{now, took})
 		p.mu.Unlock()
 	}
 }
