@@ -102,9 +102,6 @@ func (j *job) partProblem(seen *snapshot) error {
 	return fmt.Errorf("with %d problems: %s", len(problems), strings.Join(texts, "; "))
 }
 
-// maxUnmatchedNames is how many settings files an alarm names.
-const maxUnmatchedNames = 5
-
 // unmatchedSettings lists the settings files that apply to no route of a table. It is never modified.
 type unmatchedSettings struct {
 	table    *route.Table
@@ -127,16 +124,10 @@ func (j *job) findUnmatchedSettings() {
 // unmatchedAlarm names the settings files without a route. A mistyped name leaves a route without its login.
 func (r *Renderer) unmatchedAlarm() (out alarm.Findings) {
 	for _, j := range r.jobs {
-		u := j.unmatched.Load()
-		if u == nil || len(u.paths) == 0 {
-			continue
+		if u := j.unmatched.Load(); u != nil && len(u.paths) > 0 {
+			out.Raise(alarm.SettingsUnmatched, alarm.Args{"names": alarm.JoinNames(u.paths)})
+			break // all jobs read the same directory
 		}
-		names := strings.Join(u.paths[:min(len(u.paths), maxUnmatchedNames)], ", ")
-		if more := len(u.paths) - maxUnmatchedNames; more > 0 {
-			names += fmt.Sprintf(" and %d more", more)
-		}
-		out.Raise(alarm.SettingsUnmatched, alarm.Args{"names": names})
-		break // all jobs read the same directory
 	}
 	return out
 }
