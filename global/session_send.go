@@ -112,15 +112,8 @@ func (s *session) nextPart() (nextPart *globalv1.OwnReport, more bool) {
 }
 
 func refusedMessage(r directory.Refusal) *globalv1.ReportResponse {
-	code := globalv1.RefusalCode_REFUSAL_CODE_NODE
-	switch r.Code {
-	case directory.Lost:
-		code = globalv1.RefusalCode_REFUSAL_CODE_LOST
-	case directory.BadRecord:
-		code = globalv1.RefusalCode_REFUSAL_CODE_RECORD
-	}
 	return &globalv1.ReportResponse{Part: &globalv1.ReportResponse_Refused{Refused: &globalv1.ReportRefused{
-		App: shorten(string(r.App)), Reason: r.Reason, WinningStamp: r.WinningStamp, Code: code,
+		App: shorten(string(r.App)), Reason: r.Reason, WinningStamp: r.WinningStamp, Code: globalv1.RefusalCode(r.Code),
 	}}}
 }
 

@@ -12,7 +12,7 @@ import (
 // Code tells a reporter how to react to a refusal.
 type Code uint8
 
-// The codes correspond to those of package report.
+// The codes have the numbers of globalv1.RefusalCode, and correspond to those of package report.
 const (
 	Lost      Code = iota + 1 // another report has a higher timestamp: compute the report again with a timestamp above it
 	BadNode                   // this global node refuses the report; another may accept it
