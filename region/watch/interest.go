@@ -166,6 +166,14 @@ func (h *Hub) nextBatch(s *Subscription, n int) batch {
 	return b
 }
 
+// endOverflow lets s queue changes again. Call it before the keys of a snapshot are read, or the rows
+// that are written in between would be lost.
+func (h *Hub) endOverflow(s *Subscription) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s.queue.overflowed = false
+}
+
 // queueKeys queues the keys of a snapshot before all pending changes.
 func (h *Hub) queueKeys(s *Subscription, keys []record.Key) {
 	h.mu.Lock()

@@ -59,12 +59,12 @@ func (q *queue) promote(k record.Key) {
 	}
 }
 
-// restart begins a snapshot: it puts keys before the pending changes, clears an overflow, and raises the
+// restart begins a snapshot: it puts keys before the pending changes, and raises the
 // limit by len(keys). The keys must all differ, and the queue keeps the slice. Most snapshots are sent
 // before anything changes, and then need no map.
 func (q *queue) restart(keys []record.Key) {
 	waiting := q.order
-	*q = queue{order: keys, limit: queueLimit + len(keys)}
+	*q = queue{order: keys, limit: queueLimit + len(keys), overflowed: q.overflowed}
 	for _, k := range waiting {
 		q.add(k)
 	}

@@ -379,6 +379,7 @@ func (s *session) begin(ctx context.Context, in *interest) error {
 	if err := s.sendEvent(in, nil, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}}); err != nil {
 		return err
 	}
+	s.Hub.endOverflow(in.subscription)
 	switch what := in.subscription.target; {
 	case what.App != "":
 		s.Hub.queueApp(in.subscription)
