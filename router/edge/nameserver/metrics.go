@@ -28,8 +28,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	return m
 }
 
-func (m *metrics) answered(rcode int) { m.answers[rcode].Inc() }
-
 // register registers a metric, or returns the one that another server of the process has registered.
 func register[C prometheus.Collector](reg prometheus.Registerer, metric C) C {
 	if reg == nil {

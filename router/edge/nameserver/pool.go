@@ -76,7 +76,7 @@ func (z *zone) poolOfRoute(x *exchange, room *scratch, name string) (_ selection
 	if r == nil || r.Vacant() {
 		return selection{}, all.Whole
 	}
-	return z.selectPool(x, room, z.snapshots.view(r.App, time.Now()), backend.PoolOf(*r), route.SelectorOf(*r)), all.Whole
+	return z.selectPool(x, room, z.snapshots.view(r.App, time.Now()), backend.PoolOf(*r)), all.Whole
 }
 
 // poolOfApp is poolOfRoute for an app of the private listener. The catalog watches the app from then on.
@@ -90,9 +90,7 @@ func (z *zone) poolOfApp(ctx context.Context, x *exchange, room *scratch, app, p
 	if protocol != endpoint.HTTP1 && protocol != endpoint.H2C && protocol != endpoint.HTTPS {
 		return selection{}, view.Whole
 	}
-	selector := endpoint.HTTP
-	selector.Speaks = protocol
-	return z.selectPool(x, room, view, backend.Pool{App: app, Protocol: protocol}, selector), view.Whole
+	return z.selectPool(x, room, view, backend.Pool{App: app, Protocol: protocol}), view.Whole
 }
 
 // addPool adds the SRV records of a pool that has machines. which is the first label of the name.

@@ -27,10 +27,10 @@ func (z *zone) selectName(x *exchange, room *scratch, view appView, n name) sele
 	})
 }
 
-// selectPool returns the machines of a name for pools. The pool must determine the selector.
-func (z *zone) selectPool(x *exchange, room *scratch, view appView, pool backend.Pool, selector endpoint.Selector) selection {
+// selectPool returns the machines of a name for pools.
+func (z *zone) selectPool(x *exchange, room *scratch, view appView, pool backend.Pool) selection {
 	return selectFrom(x, room, view, partKey{pool: pool}, func(out []endpoint.Target, candidates []catalog.Endpoint) []endpoint.Target {
-		return endpoint.SelectInto(out, candidates, selector, z.catalog.Locality())
+		return endpoint.SelectInto(out, candidates, pool.Selector(), z.catalog.Locality())
 	})
 }
 

@@ -232,6 +232,6 @@ func (s *Server) finish(x *exchange, buffer []byte) []byte {
 	if x.records.cut {
 		s.metrics.truncated.Inc()
 	}
-	s.metrics.answered(x.reply.Rcode)
+	s.metrics.answers[x.reply.Rcode].Inc()
 	return out
 }

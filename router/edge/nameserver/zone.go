@@ -134,7 +134,7 @@ func (z *zone) answer(ctx context.Context, x *exchange) {
 	case at == outside:
 		x.fail(dns.RcodeRefused)
 	case at == inApp:
-		z.answerApp(ctx, x, n)
+		z.answerFrom(x, z.viewOf(ctx, n.app), n)
 	case at == forPools:
 		z.answerPool(ctx, x)
 	case at == impossible:
@@ -146,10 +146,6 @@ func (z *zone) answer(ctx context.Context, x *exchange) {
 	default:
 		z.deny(x, dns.RcodeSuccess)
 	}
-}
-
-func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
-	z.answerFrom(x, z.viewOf(ctx, n.app), n)
 }
 
 // viewOf watches an app, and waits for its first answer until ctx ends. Before that answer, the view is not covered.
