@@ -203,7 +203,7 @@ func (g *Gate) Admit(set *Set, table *route.Table) (held map[route.Pattern]bool)
 	held = map[route.Pattern]bool{}
 	served := map[route.Pattern]bool{}
 	g.gaps = map[route.Pattern]gap{}
-	for _, site := range set.sitesWith(table, lacking) {
+	for _, site := range set.Sites(table, lacking...) {
 		for _, p := range site.Parts {
 			if g.served[p.Of] || !p.Vacant() {
 				served[p.Of] = true

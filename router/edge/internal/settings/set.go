@@ -23,11 +23,9 @@ func (s *Set) sorted() []*File {
 	return slices.SortedFunc(maps.Values(s.files), func(a, b *File) int { return strings.Compare(a.Path, b.Path) })
 }
 
-// Sites returns the sites of a table with their settings, sorted by host.
-func (s *Set) Sites(table *route.Table) []Site { return s.sitesWith(table, nil) }
-
-// sitesWith is Sites as if the directory had further files.
-func (s *Set) sitesWith(table *route.Table, further []*File) []Site {
+// Sites returns the sites of a table with their settings, sorted by host. Further files count as if the
+// directory had them.
+func (s *Set) Sites(table *route.Table, further ...*File) []Site {
 	routes := map[string][]route.Route{}
 	wildcards := map[string]bool{} // that include a host with a route
 	for _, site := range table.Sites() {
