@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 )
@@ -41,6 +42,13 @@ func openBook(cfg Config, m *metrics) *book {
 
 // configured returns all addresses of the configuration file.
 func (b *book) configured() []string { return slices.Concat(b.cfg.Globals, b.cfg.Routers, b.cfg.Seeds) }
+
+// issuers returns the global nodes in a random order. Those of the configuration are always among
+// them, so that an operator can point a process to new ones. Safe for concurrent use.
+func (b *book) issuers() []string {
+	learned, _ := b.globals.get()
+	return network.Shuffled(network.Distinct(learned, b.cfg.Globals))
+}
 
 // set makes the process use l, and has it saved.
 func (b *book) set(l Learned) {

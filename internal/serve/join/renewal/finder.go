@@ -11,7 +11,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
-	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -110,8 +109,7 @@ func (f *finder) call(ctx context.Context, address string, globals []string) {
 	if backoff.Wait(ctx, rand.N(findEvery/2)) != nil { // all hosts share the beat
 		return
 	}
-	expect := identity.HasRole(f.cfg.Identity.ID().Fleet, identity.Router, identity.Node, identity.Gateway)
-	conn, err := rpc.DialVia(f.cfg.Network, address, f.cfg.Identity, expect)
+	conn, err := f.cfg.dial(address, identity.Router, identity.Node, identity.Gateway)
 	if err != nil {
 		return
 	}

@@ -3,6 +3,7 @@ package renewal
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -22,19 +23,18 @@ import (
 const (
 	followAtMost   = time.Hour        // one global node; so one that is cut off from its peers holds nobody for long
 	firstWithin    = 10 * time.Second // for the first message of a stream
-	searchAfter    = time.Minute      // without any global node; then the routers are asked for addresses
-	searchEvery    = 20 * time.Minute // at most, after that
 	stableAfter    = 10 * time.Second
 	messagesPerSec = 10 // a global node that sends more waits, and costs this process no more
 	messageBurst   = 50
 	MaxReturned    = 256 // revocations in one call of ReturnRevocations
 )
 
+var errNoGlobal = errors.New("no global node is known")
+
 // follower follows one global node after the other.
 type follower struct {
 	// Set by Open, then constant.
 	cfg      Config
-	issuer   *issuerClient
 	finder   *finder
 	book     *book
 	announce func(issuingKey string, grant *issuerv1.Grant)
@@ -50,20 +50,11 @@ type follower struct {
 func (f *follower) run(ctx context.Context) {
 	f.complaint.Interval = time.Hour
 	wait := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	search := time.Now() // for global nodes, at the routers
-	if len(f.candidates()) > 0 {
-		search = search.Add(searchAfter)
-	}
 	for {
 		if err := f.followOne(ctx); err == nil {
 			wait.Reset()
-			search = time.Now().Add(searchAfter)
 		} else if ctx.Err() == nil {
 			f.lose(err)
-		}
-		if !time.Now().Before(search) {
-			search = time.Now().Add(searchAfter + rand.N(searchEvery))
-			f.issuer.askRouters(ctx)
 		}
 		if backoff.Wait(ctx, wait.Next()) != nil {
 			return
@@ -85,7 +76,7 @@ func (f *follower) candidates() []string {
 	if f.cfg.Identity.ID().Role == identity.Global {
 		return f.cfg.Globals
 	}
-	all := f.issuer.addresses()
+	all := f.book.issuers()
 	if slices.Contains(all, f.last) {
 		all = append(network.Without(all, f.last), f.last)
 	}
@@ -112,7 +103,7 @@ func (f *follower) followOne(ctx context.Context) error {
 
 // follow runs one stream. heard reports whether it brought a message.
 func (f *follower) follow(ctx context.Context, address string) (heard bool, err error) {
-	conn, err := f.issuer.dial(address, identity.Global)
+	conn, err := f.cfg.dial(address, identity.Global)
 	if err != nil {
 		return false, err
 	}

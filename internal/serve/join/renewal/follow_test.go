@@ -20,7 +20,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/issuertest"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 func isClosed(c <-chan struct{}) bool {
@@ -241,15 +240,6 @@ func TestAProcessWithADamagedFileLearnsItAgain(t *testing.T) {
 	})
 }
 
-// knowingRouter lists the global node.
-type knowingRouter struct {
-	routerv1.UnimplementedRouterServiceServer
-}
-
-func (knowingRouter) Fleet(context.Context, *routerv1.FleetRequest) (*routerv1.FleetResponse, error) {
-	return &routerv1.FleetResponse{Processes: []*routerv1.Process{{Role: "global", Address: issuertest.Address}}}, nil
-}
-
 func TestAnEdgeThatHasLostItsFileFindsTheGlobalNodesThroughARouter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := issuertest.New(t, time.Hour)
@@ -261,12 +251,19 @@ func TestAnEdgeThatHasLostItsFileFindsTheGlobalNodesThroughARouter(t *testing.T)
 		}
 		server, listener := rpc.NewServer(rpc.ServerConfig{Identity: router.Source}),
 			must(f.Network.Listen(router.Addresses.Grpc))
-		routerv1.RegisterRouterServiceServer(server, knowingRouter{})
+		ofRouter := renewal.Open(renewal.Config{
+			Identity: router.Source, Addresses: router.Addresses, Globals: []string{issuertest.Address}, Network: &f.Network,
+		})
+		issuerv1.RegisterFinderServiceServer(server, ofRouter.Finder())
 		agent := renewal.Open(renewal.Config{
 			Identity: edge.Source, Addresses: edge.Addresses, Routers: []string{router.Addresses.Grpc}, Network: &f.Network,
 		})
-		f.Go(edge.Source.Run, agent.Run, func(ctx context.Context) error { return rpc.Serve(ctx, server, listener) })
-		time.Sleep(time.Second)
+		f.Go(ofRouter.Run, func(ctx context.Context) error { return rpc.Serve(ctx, server, listener) })
+		f.Go(edge.Source.Run, agent.Run, func(ctx context.Context) error {
+			agent.Find(ctx, renewal.Neighbours{Ask: func() []string { return list(agent.Routers()) }})
+			return nil
+		})
+		time.Sleep(10 * time.Second)
 		if got := must(renewal.ReadLearned(edge.Files)).Globals; !slices.Equal(got, []string{issuertest.Address}) {
 			t.Errorf("it has learned %v", got)
 		}

@@ -38,7 +38,7 @@ func (f *follower) isRefused(ctx context.Context) bool {
 	if time.Now().After(self.NotAfter()) {
 		return false
 	}
-	for _, address := range f.issuer.addresses() {
+	for _, address := range f.book.issuers() {
 		attempt, cancel := context.WithTimeout(ctx, firstWithin)
 		refuses := rpc.Refuses(attempt, f.cfg.Network, address, self, identity.HasRole(self.ID().Fleet, identity.Global))
 		cancel()

@@ -41,7 +41,7 @@ func Due(c *x509.Certificate) time.Time {
 type renewer struct {
 	// Set by newRenewer, then constant.
 	cfg     Config
-	issuer  *issuerClient
+	book    *book
 	metrics *metrics
 	wake    chan struct{} // of size 1
 
@@ -49,8 +49,8 @@ type renewer struct {
 	grant      atomic.Pointer[issuerv1.Grant] // nil if there is none
 }
 
-func newRenewer(cfg Config, issuer *issuerClient, m *metrics) *renewer {
-	r := &renewer{cfg: cfg, issuer: issuer, metrics: m, wake: make(chan struct{}, 1)}
+func newRenewer(cfg Config, b *book, m *metrics) *renewer {
+	r := &renewer{cfg: cfg, book: b, metrics: m, wake: make(chan struct{}, 1)}
 	r.issuingKey.Store("")
 	r.report("")
 	return r
@@ -179,7 +179,7 @@ func (r *renewer) renew(ctx context.Context) error {
 		return err
 	}
 	var errs []error
-	for _, address := range r.issuer.addresses() {
+	for _, address := range r.book.issuers() {
 		chain, err := r.ask(ctx, address, key)
 		if err == nil {
 			err = checkRenewed(r.cfg.Identity, chain, key, time.Now())
@@ -197,7 +197,7 @@ func (r *renewer) renew(ctx context.Context) error {
 }
 
 func (r *renewer) ask(ctx context.Context, address string, key *identity.Key) ([]*x509.Certificate, error) {
-	conn, err := r.issuer.dial(address, identity.Global)
+	conn, err := r.cfg.dial(address, identity.Global)
 	if err != nil {
 		return nil, err
 	}

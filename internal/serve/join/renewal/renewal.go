@@ -35,8 +35,7 @@
 // # What a process learns
 //
 // Each process follows one global node, and switches to another within an hour; a global node follows
-// itself. An edge that reaches no global node asks its routers for their addresses. The process saves
-// what it receives in X.learned.json:
+// itself. The process saves what it receives in X.learned.json:
 //   - Addresses of global nodes, routers and seeds. It uses the configured addresses, minus those that
 //     were removed from the fleet, plus the learned ones. An empty list changes nothing. To reach the
 //     issuer it always tries the configured addresses too.
@@ -69,10 +68,12 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -96,6 +97,11 @@ type Config struct {
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
 }
 
+// dial connects to a process of the fleet that has one of the roles.
+func (cfg Config) dial(address string, roles ...identity.Role) (*grpc.ClientConn, error) {
+	return rpc.DialVia(cfg.Network, address, cfg.Identity, identity.HasRole(cfg.Identity.ID().Fleet, roles...))
+}
+
 // Agent keeps one process in its fleet. Safe for concurrent use.
 type Agent struct {
 	book     *book
@@ -115,12 +121,11 @@ func Open(cfg Config) *Agent {
 	cfg.Logger, cfg.Network = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), network.OrHost(cfg.Network)
 	m := newMetrics(cfg.Metrics)
 	b := openBook(cfg, m)
-	client := &issuerClient{cfg: cfg, globals: b.globals.get, routers: b.routers.get}
-	r := newRenewer(cfg, client, m)
+	r := newRenewer(cfg, b, m)
 	find := &finder{cfg: cfg}
 	return &Agent{
 		book: b, finder: find, renewer: r,
-		follower: &follower{cfg: cfg, issuer: client, finder: find, book: b, announce: r.announce, metrics: m, failed: make(chan struct{}, 1)},
+		follower: &follower{cfg: cfg, finder: find, book: b, announce: r.announce, metrics: m, failed: make(chan struct{}, 1)},
 		saver: &statefile.Saver{
 			File:    statefile.File{Path: LearnedFile(cfg.Identity.Files()), Report: logChanges(cfg.Logger)},
 			Content: func(bool) []byte { return b.unsaved() }, Every: 30 * time.Second, Wake: b.changed,
