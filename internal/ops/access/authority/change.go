@@ -14,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -27,8 +26,7 @@ type Config struct {
 	// Renewed names processes that report no CA, and whose certificates the operator has renewed. Only Remove reads it.
 	Renewed []string
 
-	Note  func(format string, args ...any)           // reports progress; required
-	Pause func(context.Context, time.Duration) error // waits between two looks; nil sleeps
+	Note func(format string, args ...any) // reports progress; required
 }
 
 // Result is the answer of Add, Use and Remove.
@@ -61,9 +59,6 @@ type change struct {
 // begin loads the authority that signs, and reads the issuer. also are further authorities that the
 // operator has named.
 func begin(ctx context.Context, cl *client.Client, cfg Config, also ...*x509.Certificate) (c change, err error) {
-	if cfg.Pause == nil {
-		cfg.Pause = backoff.Wait
-	}
 	c = change{Config: cfg, client: cl}
 	if c.caller, err = cl.Operator(); err != nil {
 		return c, err

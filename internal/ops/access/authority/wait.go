@@ -8,6 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 const lookEvery = 500 * time.Millisecond
@@ -15,7 +16,7 @@ const lookEvery = 500 * time.Millisecond
 // await returns once no process that has joined lags. what says what they are waiting for.
 func (c change) await(ctx context.Context, what string, lags func(Process) bool) (all []Process, _ error) {
 	var told []string
-	for waited, begun := time.Duration(0), time.Now(); ; waited += lookEvery {
+	for begun := time.Now(); ; {
 		var err error
 		if all, err = c.look(ctx); err == nil {
 			late := names(all, func(p Process) bool { return p.Joined && lags(p) })
@@ -27,12 +28,12 @@ func (c change) await(ctx context.Context, what string, lags func(Process) bool)
 			}
 			told, err = late, lateError(all, what, lags)
 		}
-		if max(waited, time.Since(begun)) >= c.Wait {
+		if time.Since(begun) >= c.Wait {
 			return nil, exit.With(exit.Partial,
 				fmt.Errorf("the change is stored, but not complete after %v: run this command again to keep waiting\n%w", c.Wait,
 					err))
 		}
-		if err := c.Pause(ctx, lookEvery); err != nil {
+		if err := backoff.Wait(ctx, lookEvery); err != nil {
 			return nil, err
 		}
 	}

@@ -25,8 +25,7 @@ type LeaveConfig struct {
 	AllowShrink bool          // also take out a worker that has machines, or rows in users' tables
 	Wait        time.Duration // for the machines of a drained worker to move; zero does not wait
 
-	Note  func(format string, args ...any)           // reports progress; required
-	Pause func(context.Context, time.Duration) error // waits between attempts; nil sleeps
+	Note func(format string, args ...any) // reports progress; required
 }
 
 // Left is the answer of leave with a name.
@@ -42,9 +41,6 @@ type Left struct {
 // evicts or forgets them. It revokes nothing before the checks of all have passed. It returns those that
 // have left, also with an error.
 func Leave(ctx context.Context, c *client.Client, names []string, cfg LeaveConfig) (done []Left, _ error) {
-	if cfg.Pause == nil {
-		cfg.Pause = backoff.Wait
-	}
 	subjects, err := findSubjects(ctx, c, names, false)
 	if err != nil {
 		return nil, err
@@ -216,7 +212,7 @@ func (l leaver) awaitMoves(ctx context.Context, waited *time.Duration) (err erro
 		if machines != told {
 			l.cfg.Note("%s is draining; waiting for %d machines to move", l.path, machines)
 		}
-		if err := l.cfg.Pause(ctx, retryEvery); err != nil {
+		if err := backoff.Wait(ctx, retryEvery); err != nil {
 			return err
 		}
 		told = machines

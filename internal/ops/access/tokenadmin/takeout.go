@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -22,8 +23,7 @@ import (
 // had no contact with it for some seconds.
 const (
 	retryEvery = time.Second
-	maxRetries = 45
-	patience   = 45 * time.Second // because one attempt may take seconds
+	patience   = 45 * time.Second
 )
 
 // takeOut evicts or forgets the revoked process, and returns how many machines went with it. Its peers
@@ -122,13 +122,13 @@ func (l leaver) insist(
 			return false, nil
 		case code != codes.FailedPrecondition:
 			return true, err
-		case attempt == maxRetries || time.Since(begun) > patience:
+		case time.Since(begun) > patience:
 			return true, fmt.Errorf("%w\na peer still accepts %s because it has not received the revocation. That peer did not join with a token, or cannot reach a global node. To finish, stop the revoked "+
 				"process on its host", err, l.path)
 		case attempt == 0:
 			l.cfg.Note("%s is revoked; waiting until its peers see it as down", l.path)
 		}
-		if err := l.cfg.Pause(ctx, retryEvery); err != nil {
+		if err := backoff.Wait(ctx, retryEvery); err != nil {
 			return true, err
 		}
 	}
