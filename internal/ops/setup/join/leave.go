@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
@@ -124,12 +125,7 @@ func (cfg LeaveConfig) leavers() (all []*leaver, _ error) {
 }
 
 // path returns the name of the process as an operator's commands take it.
-func (l *leaver) path() string {
-	if l.Role == config.RoleRegion {
-		return l.out.Region + "/" + l.out.Name
-	}
-	return string(l.Role) + "/" + l.out.Name
-}
+func (l *leaver) path() string { return alarm.MemberPath(string(l.Role), l.out.Region, l.out.Name) }
 
 func (l *leaver) byOperator() string { return fleet.Command("leave", l.path()) }
 
