@@ -80,17 +80,20 @@ func handshakes(ctx context.Context, f identity.Files, addresses []string) []err
 }
 
 // gatewaysOf returns the gRPC addresses of a region's gateways, as far as the routers answer.
-func gatewaysOf(ctx context.Context, f identity.Files, routers []string, region string) []string {
-	lists, _ := askAll(ctx, f, routers, func(ctx context.Context, conn *client.Conn) ([]string, error) {
-		s, err := conn.Router().Status(ctx, &routerv1.StatusRequest{})
+func gatewaysOf(ctx context.Context, f identity.Files, routers []string, region string) (gateways []string) {
+	statuses, _ := askAll(ctx, f, routers, routerStatus)
+	for _, s := range statuses {
 		for _, r := range s.GetRegions() {
 			if r.GetRegion() == region {
-				return r.GetGateways(), nil
+				gateways = network.Distinct(gateways, r.GetGateways())
 			}
 		}
-		return nil, err
-	})
-	return network.Distinct(lists...)
+	}
+	return gateways
+}
+
+func routerStatus(ctx context.Context, conn *client.Conn) (*routerv1.StatusResponse, error) {
+	return conn.Router().Status(ctx, &routerv1.StatusRequest{})
 }
 
 func isDenied(err error) bool { return exit.Code(err) == exit.Denied }

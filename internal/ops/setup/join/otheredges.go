@@ -3,10 +3,8 @@ package join
 import (
 	"context"
 
-	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
@@ -16,10 +14,7 @@ func (cfg Config) compareWithOtherEdges(ctx context.Context, edge *config.Edge) 
 	if !backend.Proxy(edge.Proxy).IsPublic() {
 		return
 	}
-	replies, _ := askAll(ctx, edge.TLS.Files(), knownTo(edge).routers,
-		func(ctx context.Context, conn *client.Conn) (*routerv1.StatusResponse, error) {
-			return conn.Router().Status(ctx, &routerv1.StatusRequest{})
-		})
+	replies, _ := askAll(ctx, edge.TLS.Files(), knownTo(edge).routers, routerStatus)
 	var public, withSettings []string
 	for _, reply := range replies {
 		for _, r := range reply.GetEdgeReports() {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -45,16 +44,13 @@ func (w WaitConfig) reachesGlobals(ctx context.Context) ([]string, error) {
 
 // reachesRegions warns of gateways that a router cannot call.
 func (w WaitConfig) reachesRegions(ctx context.Context) ([]string, error) {
+	var s *routerv1.StatusResponse
+	if err := w.askSelf(ctx, client.Into(&s, routerStatus)); err != nil {
+		return nil, err
+	}
 	var gateways []string
-	err := ask(ctx, w.files(), installation.OwnGRPC(w.File), func(ctx context.Context, conn *client.Conn) error {
-		s, err := conn.Router().Status(ctx, &routerv1.StatusRequest{})
-		for _, r := range s.GetRegions() {
-			gateways = append(gateways, r.GetGateways()...)
-		}
-		return err
-	})
-	if err != nil {
-		return nil, w.silent(ctx, err)
+	for _, r := range s.GetRegions() {
+		gateways = append(gateways, r.GetGateways()...)
 	}
 	return unreached("gateway", gateways, handshakes(ctx, w.files(), gateways)), nil
 }

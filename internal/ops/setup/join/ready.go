@@ -129,10 +129,7 @@ func (w WaitConfig) whyAlone(ctx context.Context) error {
 
 func (w WaitConfig) routerFollows(ctx context.Context) ([]string, error) {
 	var s *routerv1.StatusResponse
-	err := w.askSelf(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
-		s, err = conn.Router().Status(ctx, &routerv1.StatusRequest{})
-		return err
-	})
+	err := w.askSelf(ctx, client.Into(&s, routerStatus))
 	if err != nil || s.GetReady() || s.GetDirectoryAgeMs() >= 0 { // a new fleet has no region yet
 		return nil, err
 	}
@@ -150,10 +147,7 @@ func (w WaitConfig) edgeFollows(ctx context.Context) ([]string, error) {
 		return nil, errors.New(why)
 	}
 	routers := knownTo(w.File).routers
-	statuses, errs := askAll(ctx, w.files(), routers,
-		func(ctx context.Context, conn *client.Conn) (*routerv1.StatusResponse, error) {
-			return conn.Router().Status(ctx, &routerv1.StatusRequest{})
-		})
+	statuses, errs := askAll(ctx, w.files(), routers, routerStatus)
 	warnings := unreached("router", routers, errs)
 	switch {
 	case !slices.Contains(errs, nil) && slices.ContainsFunc(errs, func(err error) bool { return !isDown(err) }):
