@@ -16,14 +16,8 @@ import (
 // Templates returns the templates of an edge's configuration. It reads no file.
 func Templates(f *config.Edge) (specs []template.Spec, err error) {
 	for _, t := range f.Templates {
-		timeout, err := t.ParseTimeout()
-		if err != nil {
-			return nil, err
-		}
-		interval, err := t.ParseMinInterval()
-		if err != nil {
-			return nil, err
-		}
+		timeout, _ := t.ParseTimeout() // config.Parse has checked both
+		interval, _ := t.ParseMinInterval()
 		specs = append(specs, template.Spec{
 			From: t.From, To: t.To, Check: t.Check, Reload: t.Reload, Timeout: timeout, MinInterval: interval,
 		})
