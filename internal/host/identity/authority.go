@@ -92,9 +92,6 @@ func (a *Authority) Issue(id ID, hosts []string, ttl time.Duration) (certPEM, ke
 // IssueBetween issues a certificate that is valid between from and to, but at
 // most until the authority expires.
 func (a *Authority) IssueBetween(id ID, hosts []string, from, to time.Time) (certPEM, keyPEM []byte, err error) {
-	if err := id.Check(); err != nil {
-		return nil, nil, fmt.Errorf("issue certificate: %w", err)
-	}
 	if id.Fleet != a.fleet {
 		return nil, nil, fmt.Errorf("issue certificate: the identity belongs to fleet %q, but the CA to fleet %q", id.Fleet, a.fleet)
 	}
@@ -108,8 +105,11 @@ func (a *Authority) IssueBetween(id ID, hosts []string, from, to time.Time) (cer
 	return a.sign(template)
 }
 
-// leafTemplate describes the certificate of a process or person.
+// leafTemplate describes the certificate of a process or person. It refuses an invalid identity.
 func leafTemplate(id ID, hosts []string, from, to time.Time) (*x509.Certificate, error) {
+	if err := id.Check(); err != nil {
+		return nil, fmt.Errorf("issue certificate: %w", err)
+	}
 	uri, err := url.Parse(id.String())
 	if err != nil {
 		return nil, fmt.Errorf("issue certificate for %v: %w", id, err)

@@ -122,9 +122,6 @@ type Order struct {
 // Issue returns a certificate that is valid from a little before now, followed by the issuer's own.
 // The new certificate may expire after the issuer's. The alarm then names the issuer as the cause.
 func (i *Issuer) Issue(o Order, now time.Time) ([]*x509.Certificate, error) {
-	if err := o.ID.Check(); err != nil {
-		return nil, fmt.Errorf("issue certificate: %w", err)
-	}
 	if o.ID.Fleet != i.Fleet() {
 		return nil, fmt.Errorf("issue certificate: the identity belongs to fleet %q, but the issuing key to fleet %q", o.ID.Fleet, i.Fleet())
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"fmt"
 	"strings"
 	"time"
 )
@@ -40,9 +39,6 @@ func KeyFingerprint(public []byte) string { return fingerprint(public) }
 // now for ttl, but at most until the authority expires.
 func (a *Authority) CertifyOperator(name string, key *ecdsa.PublicKey, ttl time.Duration) (*x509.Certificate, error) {
 	id := ID{Fleet: a.fleet, Role: Operator, Name: name}
-	if err := id.Check(); err != nil {
-		return nil, fmt.Errorf("issue certificate: %w", err)
-	}
 	now := time.Now()
 	if err := CheckAuthority(a.cert, now); err != nil {
 		return nil, err
