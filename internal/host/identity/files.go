@@ -60,14 +60,11 @@ func (f Files) load() (*credentials, error) {
 
 // parse checks the contents of the files, as load does.
 func (f Files) parse(t fileTexts) (*credentials, error) {
-	var errs []error
-	certs, err := ParseCerts(f.Cert, t.cert)
-	errs = append(errs, err)
-	keys, err := parseKeys(f.Key, t.key)
-	errs = append(errs, err)
-	authorities, err := ParseCerts(f.CA, t.ca)
-	errs = append(errs, err)
-	if err := errors.Join(errs...); err != nil {
+	certs, errCert := ParseCerts(f.Cert, t.cert)
+	keys, errKey := parseKeys(f.Key, t.key)
+	authorities, errCA := ParseCerts(f.CA, t.ca)
+	err := errors.Join(errCert, errKey, errCA)
+	if err != nil {
 		return nil, err
 	}
 	leaf := certs[0]
@@ -81,6 +78,7 @@ func (f Files) parse(t fileTexts) (*credentials, error) {
 	for _, c := range authorities {
 		m.roots.AddCert(c)
 	}
+	var errs []error
 	if m.id, err = FromCertificate(leaf); err != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", f.Cert, err))
 	}
@@ -176,18 +174,6 @@ func ParseCerts(path, text string) ([]*x509.Certificate, error) {
 		return nil, fmt.Errorf("read certificates: %s contains no PEM certificate%s", path, foundInstead(text))
 	}
 	return out, nil
-}
-
-func readKey(path string) (crypto.Signer, error) {
-	text, err := readText(path)
-	if err != nil {
-		return nil, err
-	}
-	keys, err := parseKeys(path, text)
-	if err != nil {
-		return nil, err
-	}
-	return keys[0], nil
 }
 
 // parseKeys returns at least one key, or an error.

@@ -29,11 +29,15 @@ func NewHostKey(path string) (HostKey, error) {
 
 // ReadHostKey reads the file that NewHostKey wrote. If there is none, the error is fs.ErrNotExist.
 func ReadHostKey(path string) (HostKey, error) {
-	key, err := readKey(path)
+	text, err := readText(path)
 	if err != nil {
 		return HostKey{}, err
 	}
-	private, ok := key.(ed25519.PrivateKey)
+	keys, err := parseKeys(path, text)
+	if err != nil {
+		return HostKey{}, err
+	}
+	private, ok := keys[0].(ed25519.PrivateKey)
 	if !ok {
 		return HostKey{}, fmt.Errorf("%s is not a valid host key: want an Ed25519 key", path)
 	}
