@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
-// cursorSize is an estimate of a cursor's memory without its rows. Most of it is the read buffer.
+// cursorSize is an estimate of a cursor's memory without its rows. Most of it is the chunk that is being read.
 const cursorSize = 64 << 10
 
 var errBackward = sqlstate.WrongState.Errorf("a cursor can only move forward").WithHint("Declare a new cursor, without SCROLL, to read the rows again.")
@@ -86,7 +86,7 @@ func (s *session) declare(p *portal) error {
 	if err := checkFit(cursor.columns, p.result); err != nil {
 		return err
 	}
-	size := cursorSize + len(d.name) + cap(p.result.buffer)
+	size := cursorSize + len(d.name) + p.result.memory()
 	for _, c := range cursor.columns {
 		size += valueSize + len(c.Name)
 	}

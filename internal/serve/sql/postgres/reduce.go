@@ -3,12 +3,10 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"io"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
@@ -24,11 +22,10 @@ func (s *session) compute(ctx context.Context, q Query, answers, out *Result) er
 	defer sp.Close()
 	st := mergedsql.Statement{SQL: q.SQL, Args: q.Args}
 	if answers != nil {
-		parts, err := answers.spool(sp)
-		if err != nil {
+		if err := answers.finishPart(); err != nil {
 			return err
 		}
-		rows := mergedsql.Answers(answers.names()[1:], parts)
+		rows := mergedsql.Answers(answers.names()[1:], answers.parts)
 		rows.Columns[0].Hidden = false // as in the port's answers
 		st.Tables = []mergedsql.Table{rows}
 	}
@@ -38,29 +35,6 @@ func (s *session) compute(ctx context.Context, q Query, answers, out *Result) er
 	}
 	out.SetColumns(result.Columns)
 	return result.Rows.Each(func(row []record.Value) error { return out.Add("", row) })
-}
-
-// spool reads the rows of a result whose first column is the region.
-func (r *Result) spool(sp *spool.Spool) (parts []mergedsql.Part, err error) {
-	var row []record.Value
-	for err = r.finish(); err == nil; {
-		if row, err = r.next(row[:0]); err != nil {
-			break
-		}
-		if len(parts) == 0 || parts[len(parts)-1].Label != row[0].Data {
-			parts = append(parts, mergedsql.Part{Label: row[0].Data, Rows: sp.NewRows()})
-		}
-		err = parts[len(parts)-1].Rows.Add(row[1:])
-	}
-	if err != io.EOF {
-		return nil, err
-	}
-	for _, p := range parts {
-		if err := p.Rows.Finish(); err != nil {
-			return nil, err
-		}
-	}
-	return parts, nil
 }
 
 // reduce replaces a result by that of a SELECT over its rows.

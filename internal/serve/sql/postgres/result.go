@@ -1,29 +1,30 @@
 package postgres
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
-	"encoding/binary"
 	"hash/maphash"
 	"io"
-	"os"
+	"math"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
-// resultMemory is the size from which on a result is kept in a file.
+// resultMemory is the number of bytes that a result keeps in memory. The rest goes to a file.
 const resultMemory = 256 << 10
 
 // Result holds the whole result of a statement until the client has read it. So a slow client
 // occupies no connection to the database, an error comes before the first row, and a column's type
 // can fit all of its values. Not safe for concurrent use.
 type Result struct {
-	dir    string
-	budget *budget
+	space    *spool.Space // of this result alone, so it tells the size of the file
+	spool    *spool.Spool
+	budget   *budget // limits the file
+	reserved int64   // of budget
 
 	columns  []pgvalue.Column // with the types that are expected
 	kinds    []pgvalue.Kinds  // of each column
@@ -33,21 +34,23 @@ type Result struct {
 	summed bool   // sum is wanted
 	sum    uint64 // of the rows' hashes, so it does not depend on their order
 
-	// A row is its length in four bytes, then its values.
-	rows    int64
-	buffer  []byte   // the rows after those in the file
-	file    *os.File // nil while the result is small; it has no name
-	written int64    // bytes in the file
-	parts   []part   // one for each region
+	rows  int64
+	parts []mergedsql.Part // one for each region; all but the last are finished
 
-	reader  *bufio.Reader // of parts[0]; nil until next is called
-	scratch []byte
+	chunks []chunk // that next has not begun; set by finish
+	region string  // of unread
+	unread string  // the rest of the current chunk
 }
 
-// part is the rows of one region.
-type part struct {
-	region   string
-	from, to int64
+// chunk is some rows of one region.
+type chunk struct {
+	spool.Chunk
+	region string
+}
+
+func (s *session) newResult() *Result {
+	space := &spool.Space{Dir: s.server.cfg.Dir, Limit: math.MaxInt64, Memory: resultMemory}
+	return &Result{space: space, spool: space.Open(), budget: s.disk}
 }
 
 // SetColumns sets the names of the columns. Call it before Add.
@@ -63,55 +66,62 @@ func (r *Result) Warn(w *sqlstate.Error) { r.warnings = append(r.warnings, w) }
 
 // Add adds a row with a value for each column. Region is empty at a node.
 func (r *Result) Add(region string, row []record.Value) error {
-	start := len(r.buffer)
-	if n := len(r.parts); n == 0 || r.parts[n-1].region != region {
-		r.parts = append(r.parts, part{region: region, from: r.written + int64(start)})
+	if n := len(r.parts); n == 0 || r.parts[n-1].Label != region {
+		if err := r.finishPart(); err != nil {
+			return err
+		}
+		r.parts = append(r.parts, mergedsql.Part{Label: region, Rows: r.spool.NewRows()})
 	}
-	r.buffer = append(r.buffer, 0, 0, 0, 0)
+	var encoded []byte
 	for i, v := range row {
 		r.kinds[i].Add(v)
-		r.buffer = record.AppendValue(r.buffer, v)
-	}
-	binary.BigEndian.PutUint32(r.buffer[start:], uint32(len(r.buffer)-start-4))
-	r.parts[len(r.parts)-1].to = r.written + int64(len(r.buffer))
-	r.rows++
-	if r.summed {
-		r.sum += maphash.Comparable(rowSeed, [2]string{region, string(r.buffer[start:])})
-	}
-	if len(r.buffer) < resultMemory {
-		return nil
-	}
-	return r.spill()
-}
-
-// spill moves the buffer to the file.
-func (r *Result) spill() (err error) {
-	if err := r.budget.reserve(int64(len(r.buffer))); err != nil {
-		return err
-	}
-	r.written += int64(len(r.buffer))
-	if r.file == nil {
-		if r.file, err = os.CreateTemp(r.dir, "result-"); err == nil {
-			err = os.Remove(r.file.Name())
+		if r.summed {
+			encoded = record.AppendValue(encoded, v)
 		}
 	}
-	if err == nil {
-		_, err = r.file.Write(r.buffer)
+	if r.summed {
+		r.sum += maphash.Comparable(rowSeed, [2]string{region, string(encoded)})
 	}
-	if r.buffer = r.buffer[:0]; err != nil {
-		return sqlstate.OutOfResources.Errorf("the result does not fit in memory or on disk: %v", err).WithHint("Select fewer rows.")
+	r.rows++
+	return cmp.Or(r.parts[len(r.parts)-1].Rows.Add(row), r.reserve())
+}
+
+// finishPart stores the buffered rows of the last part.
+func (r *Result) finishPart() error {
+	if len(r.parts) == 0 {
+		return nil
 	}
-	return nil
+	return cmp.Or(r.parts[len(r.parts)-1].Rows.Finish(), r.reserve())
+}
+
+// reserve charges the growth of the file to the budget.
+func (r *Result) reserve() (err error) {
+	if more := r.space.Used() - r.reserved; more > 0 {
+		if err = r.budget.reserve(more); err == nil {
+			r.reserved += more
+		}
+	}
+	return err
 }
 
 // finish prepares the result for next. Regions come in the order of their names.
-func (r *Result) finish() (err error) {
-	slices.SortStableFunc(r.parts, func(a, b part) int { return cmp.Compare(a.region, b.region) })
-	if r.file != nil {
-		err = r.spill()
-		r.buffer = nil
+func (r *Result) finish() error {
+	err := r.finishPart()
+	slices.SortStableFunc(r.parts, func(a, b mergedsql.Part) int { return cmp.Compare(a.Label, b.Label) })
+	for _, p := range r.parts {
+		for _, c := range p.Rows.Chunks() {
+			r.chunks = append(r.chunks, chunk{c, p.Label})
+		}
 	}
 	return err
+}
+
+// memory returns the bytes of the chunks that are not in the file.
+func (r *Result) memory() (n int) {
+	for _, c := range r.chunks {
+		n += len(c.Data)
+	}
+	return n
 }
 
 func (r *Result) names() []string {
@@ -137,52 +147,43 @@ func (r *Result) describe() []pgvalue.Column {
 	return columns
 }
 
-// next appends the values of the next row to row. It returns io.EOF after the last row.
-func (r *Result) next(row []record.Value) ([]record.Value, error) {
-	if len(r.parts) == 0 {
-		return nil, io.EOF
-	}
-	p := &r.parts[0]
-	if r.reader == nil {
-		var all io.ReaderAt = bytes.NewReader(r.buffer)
-		if r.file != nil {
-			all = r.file
+// next appends the values of the next row to row, which is empty. It returns io.EOF after the last row.
+func (r *Result) next(row []record.Value) (_ []record.Value, err error) {
+	if r.unread == "" {
+		if len(r.chunks) == 0 {
+			return nil, io.EOF
 		}
-		r.reader = bufio.NewReaderSize(io.NewSectionReader(all, p.from, p.to-p.from), int(min(p.to-p.from, 64<<10)))
+		err = r.readChunk()
 	}
 	if r.regional {
-		row = append(row, record.Value{Type: record.Text, Data: p.region})
+		row = append(row, record.Value{Type: record.Text, Data: r.region})
 	}
-	data, err := r.readRow()
-	p.from += int64(4 + len(data))
-	for data != "" && err == nil {
+	for len(row) < len(r.columns) && err == nil {
 		var v record.Value
-		v, data, err = record.CutValue(data)
+		v, r.unread, err = record.CutValue(r.unread)
 		row = append(row, v)
 	}
 	if err != nil {
 		return nil, sqlstate.Internal.Errorf("read the result from disk: %v", err)
 	}
-	if p.from == p.to {
-		r.parts, r.reader = r.parts[1:], nil
-	}
 	return row, nil
 }
 
-func (r *Result) readRow() (string, error) {
-	head, err := r.reader.Peek(4)
-	if err != nil {
-		return "", err
+func (r *Result) readChunk() (err error) {
+	c := r.chunks[0]
+	if c.File != nil {
+		c.Data = make([]byte, c.Size)
+		_, err = c.File.ReadAt(c.Data, c.Offset)
 	}
-	size := 4 + int(binary.BigEndian.Uint32(head))
-	r.scratch = slices.Grow(r.scratch[:0], size)[:size]
-	_, err = io.ReadFull(r.reader, r.scratch)
-	return string(r.scratch[4:]), err
+	r.chunks = r.chunks[1:]
+	r.region = c.region
+	r.unread = string(c.Data)
+	return err
 }
 
 // all returns the remaining rows, unless they have more than limit bytes.
 func (r *Result) all(limit int64) (rows [][]record.Value, err error) {
-	if r.written > limit {
+	if r.reserved > limit {
 		return nil, sqlstate.OverLimit.Errorf("the size of the result is over the limit of %d MiB", limit>>20)
 	}
 	for {
@@ -201,9 +202,7 @@ func (r *Result) close() {
 	if r == nil {
 		return
 	}
-	if r.file != nil {
-		_ = r.file.Close() // nobody needs its content
-	}
-	r.budget.release(r.written)
-	r.file, r.written, r.parts = nil, 0, nil
+	r.spool.Close()
+	r.budget.release(r.reserved)
+	r.reserved = 0
 }

@@ -18,8 +18,6 @@ import (
 // maxInMemory limits the rows that the catalog needs all at once.
 const maxInMemory = 64 << 20
 
-func (s *session) newResult() *Result { return &Result{dir: s.server.cfg.Dir, budget: s.disk} }
-
 // execute runs the statement of a portal, and gives it its result and tag.
 func (s *session) execute(ctx context.Context, p *portal) (err error) {
 	st := p.statement
@@ -50,7 +48,7 @@ func (s *session) execute(ctx context.Context, p *portal) (err error) {
 	if err := p.result.finish(); err != nil {
 		return err
 	}
-	return p.reserve(s.memory, int64(cap(p.result.buffer)))
+	return p.reserve(s.memory, int64(p.result.memory()))
 }
 
 // describe returns the columns of a statement with their expected types. It writes nothing.

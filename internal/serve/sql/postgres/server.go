@@ -84,7 +84,7 @@
 //
 // # Limits
 //
-// A result of more than 256 KiB waits in a temporary file in the data directory, so a slow reader delays no
+// Beyond its first 256 KiB, a result waits in a temporary file in the data directory, so a slow reader delays no
 // one. A node's result has at most 1,000,000 rows and 256 MiB, and RETURNING 64 MiB. SQL text has at most
 // 1 MiB on a node and 64 KiB on a router. A SELECT, or the wait for the write lock, may take 5 s;
 // statement_timeout allows up to a minute. The limits of sessions and ports are the constants below.
