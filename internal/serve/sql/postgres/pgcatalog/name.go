@@ -11,35 +11,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog/pgselect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 )
-
-// types are the types that columns and parameters can have.
-var types = []struct {
-	oid, array  int64
-	name, shown string
-	size        int
-	category    string
-}{
-	{16, 1000, "bool", "boolean", 1, "B"},
-	{17, 1001, "bytea", "bytea", -1, "U"},
-	{19, 1003, "name", "name", 64, "S"},
-	{20, 1016, "int8", "bigint", 8, "N"},
-	{21, 1005, "int2", "smallint", 2, "N"},
-	{23, 1007, "int4", "integer", 4, "N"},
-	{25, 1009, "text", "text", -1, "S"},
-	{26, 1028, "oid", "oid", 4, "N"},
-	{114, 199, "json", "json", -1, "U"},
-	{700, 1021, "float4", "real", 4, "N"},
-	{701, 1022, "float8", "double precision", 8, "N"},
-	{1042, 1014, "bpchar", "character", -1, "S"},
-	{1043, 1015, "varchar", "character varying", -1, "S"},
-	{1082, 1182, "date", "date", 4, "D"},
-	{1114, 1115, "timestamp", "timestamp without time zone", 8, "D"},
-	{1184, 1185, "timestamptz", "timestamp with time zone", 8, "D"},
-	{1700, 1231, "numeric", "numeric", -1, "N"},
-	{2950, 2951, "uuid", "uuid", 16, "U"},
-	{3802, 3807, "jsonb", "jsonb", -1, "U"},
-}
 
 var namespaces = map[int64]string{11: "pg_catalog", 2200: "public", 13000: "information_schema"}
 
@@ -85,8 +58,8 @@ func (c *catalog) nameOf(kind pgselect.Kind, oid int64) (record.Value, error) {
 	case pgselect.Namespace:
 		name = namespaces[oid]
 	case pgselect.Type:
-		for _, t := range types {
-			name = cmp.Or(name, map[int64]string{t.oid: t.shown, t.array: t.shown + "[]"}[oid])
+		for _, t := range pgvalue.Known {
+			name = cmp.Or(name, map[int64]string{t.OID: t.Shown, t.ArrayOID: t.Shown + "[]"}[oid])
 		}
 	case pgselect.Class:
 		m, err := c.load()
@@ -115,11 +88,11 @@ func (c *catalog) oidOf(kind pgselect.Kind, written string) (record.Value, error
 			}
 		}
 	case pgselect.Type:
-		for _, t := range types {
-			if name == t.name || name == t.shown || name == "int" && t.name == "int4" {
-				return record.Int(t.oid), nil
-			} else if name == "_"+t.name || name == t.name+"[]" || name == t.shown+"[]" {
-				return record.Int(t.array), nil
+		for _, t := range pgvalue.Known {
+			if name == t.Name || name == t.Shown || name == "int" && t.Name == "int4" {
+				return record.Int(t.OID), nil
+			} else if name == "_"+t.Name || name == t.Name+"[]" || name == t.Shown+"[]" {
+				return record.Int(t.ArrayOID), nil
 			}
 		}
 	case pgselect.Class:

@@ -10,7 +10,6 @@ package pgcatalog
 
 import (
 	"context"
-
 	"regexp"
 	"slices"
 	"sync"
@@ -148,10 +147,7 @@ func typeOf(kind pgselect.Kind) pgvalue.Type {
 
 // present returns a value as its column's type holds it: arrays and the OIDs that stand for names become text.
 func (c *catalog) present(v record.Value, kind pgselect.Kind) (record.Value, error) {
-	if kind == pgselect.Bool {
-		return v, nil
-	}
-	if t := typeOf(kind); t == pgvalue.Int8 || t == pgvalue.Float8 {
+	if t := typeOf(kind); t == pgvalue.Bool || t == pgvalue.Int8 || t == pgvalue.Float8 {
 		return v, nil
 	}
 	return c.convert(v, kind, pgselect.Text)

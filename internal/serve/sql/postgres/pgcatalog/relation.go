@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog/pgselect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 )
 
 //go:embed catalog.sql
@@ -83,9 +84,9 @@ func (c *catalog) baseTables() ([]mergedsql.MemoryTable, error) {
 		}
 		rows.addModel(m)
 	}
-	for _, t := range types {
-		rows.add("type", t.oid, t.name, t.shown, t.size, t.category, t.array, 0)
-		rows.add("type", t.array, "_"+t.name, t.shown+"[]", -1, "A", 0, t.oid)
+	for _, t := range pgvalue.Known {
+		rows.add("type", t.OID, t.Name, t.Shown, t.Size, t.Category, t.ArrayOID, 0)
+		rows.add("type", t.ArrayOID, "_"+t.Name, t.Shown+"[]", -1, "A", 0, t.OID)
 	}
 	settings := c.settings()
 	for _, name := range slices.Sorted(maps.Keys(settings)) {

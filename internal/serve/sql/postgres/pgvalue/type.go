@@ -5,6 +5,7 @@
 package pgvalue
 
 import (
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -151,41 +152,50 @@ func Named(name string) (Type, bool) {
 	return Unknown, false
 }
 
-// String returns the name by which PostgreSQL lists a type of a result.
-func (t Type) String() string {
-	switch t {
-	case Bool:
-		return "boolean"
-	case Bytea:
-		return "bytea"
-	case Int8:
-		return "bigint"
-	case Float8:
-		return "double precision"
-	case Numeric:
-		return "numeric"
-	case Date:
-		return "date"
-	case Timestamp:
-		return "timestamp without time zone"
-	case Timestamptz:
-		return "timestamp with time zone"
-	}
-	return "text"
+// Entry describes a type as PostgreSQL's catalog does.
+type Entry struct {
+	OID, ArrayOID int64
+	Name, Shown   string
+	Size          int // bytes of the binary form; -1 if they vary
+	Category      string
 }
 
-// Size returns the bytes of the binary form; -1 if they vary.
-func (t Type) Size() int16 {
-	switch t {
-	case Bool:
-		return 1
-	case Date:
-		return 4
-	case Int8, Float8, Timestamp, Timestamptz:
-		return 8
-	}
-	return -1
+// Known has the types that columns and parameters can have.
+var Known = []Entry{
+	{16, 1000, "bool", "boolean", 1, "B"},
+	{17, 1001, "bytea", "bytea", -1, "U"},
+	{19, 1003, "name", "name", 64, "S"},
+	{20, 1016, "int8", "bigint", 8, "N"},
+	{21, 1005, "int2", "smallint", 2, "N"},
+	{23, 1007, "int4", "integer", 4, "N"},
+	{25, 1009, "text", "text", -1, "S"},
+	{26, 1028, "oid", "oid", 4, "N"},
+	{114, 199, "json", "json", -1, "U"},
+	{700, 1021, "float4", "real", 4, "N"},
+	{701, 1022, "float8", "double precision", 8, "N"},
+	{1042, 1014, "bpchar", "character", -1, "S"},
+	{1043, 1015, "varchar", "character varying", -1, "S"},
+	{1082, 1182, "date", "date", 4, "D"},
+	{1114, 1115, "timestamp", "timestamp without time zone", 8, "D"},
+	{1184, 1185, "timestamptz", "timestamp with time zone", 8, "D"},
+	{1700, 1231, "numeric", "numeric", -1, "N"},
+	{2950, 2951, "uuid", "uuid", 16, "U"},
+	{3802, 3807, "jsonb", "jsonb", -1, "U"},
 }
+
+// entry describes t. Arrays and unknown types count as text.
+func (t Type) entry() Entry {
+	if i := slices.IndexFunc(Known, func(e Entry) bool { return Type(e.OID) == t }); i >= 0 {
+		return Known[i]
+	}
+	return Text.entry()
+}
+
+// String returns the name by which PostgreSQL lists a type of a result.
+func (t Type) String() string { return t.entry().Shown }
+
+// Size returns the bytes of the binary form; -1 if they vary.
+func (t Type) Size() int16 { return int16(t.entry().Size) }
 
 // Array returns the type of an array with elements of type t.
 func (t Type) Array() Type {
