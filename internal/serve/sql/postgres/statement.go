@@ -97,7 +97,7 @@ func (s *session) prepare(ctx context.Context, text string, tokens []pgrewrite.T
 		st.kind = write
 	case "SELECT", "VALUES", "EXPLAIN", "PRAGMA", "":
 		if pgcatalog.Asks(st.text) {
-			st.kind, st.params = catalog, pgcatalog.Params(st.text, len(pgrewrite.Params(tokens)))
+			st.kind, st.params = catalog, pgcatalog.Params(st.text, pgrewrite.CountParams(tokens))
 			return st, nil
 		}
 		st.kind = read

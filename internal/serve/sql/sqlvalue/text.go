@@ -1,12 +1,12 @@
 package sqlvalue
 
 import (
-	"encoding/hex"
 	"math"
 	"strconv"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 )
 
 // Text returns a value for a table. A real number never looks like an integer.
@@ -18,10 +18,8 @@ func Text(v record.Value) string {
 		return realText(v.Real)
 	case record.Text:
 		return v.Data
-	case record.Blob:
-		return "x'" + hex.EncodeToString([]byte(v.Data)) + "'"
 	}
-	return "NULL"
+	return schema.Literal(v)
 }
 
 // Texts returns the [Text] of each value.
@@ -40,11 +38,7 @@ func realText(f float64) string {
 	case math.IsInf(f, -1):
 		return "-inf"
 	}
-	text := strconv.FormatFloat(f, 'g', -1, 64)
-	if !strings.ContainsAny(text, ".e") {
-		text += ".0"
-	}
-	return text
+	return schema.Literal(record.Value{Type: record.Real, Real: f})
 }
 
 // ParseArguments parses the arguments of a statement. Each is null, a quoted text or a tagged value

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog/pgselect"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
@@ -51,9 +51,9 @@ func (c *catalog) callbacks() map[string]mergedsql.Function {
 		"has_privilege":        c.callback(2, c.hasPrivilege),
 		"current_setting":      c.callback(1, c.setting),
 		"set_config":           c.callback(1, c.refuseSet),
-		"pg_get_viewdef":       c.callback(1, c.viewDefinition),
-		"pg_get_indexdef":      c.callback(1, c.indexDefinition),
-		"pg_get_constraintdef": c.callback(1, c.constraintDefinition),
+		"pg_get_viewdef":       c.ofRelation(viewDefinition),
+		"pg_get_indexdef":      c.ofRelation(indexDefinition),
+		"pg_get_constraintdef": c.ofRelation(constraintDefinition),
 	}
 }
 
@@ -155,7 +155,7 @@ func format(a values) (any, error) {
 			err = sqlstate.BadData.Errorf("format() supports only %%s, %%I and %%L, each with an argument")
 			return ""
 		}
-		return map[string]string{"%s": a[0].Data, "%I": quoteIdent(a[0].Data), "%L": pgvalue.Literal(a[0])}[mark]
+		return map[string]string{"%s": a[0].Data, "%I": quoteIdent(a[0].Data), "%L": schema.Literal(a[0])}[mark]
 	})
 	return result, err
 }
@@ -189,41 +189,45 @@ func (c *catalog) hasPrivilege(a values) (any, error) {
 	}), nil
 }
 
+// ofRelation makes a function whose first argument is an OID. It is NULL if no relation has that OID.
+func (c *catalog) ofRelation(f func(*relation, values) any) mergedsql.Function {
+	return c.callback(1, func(a values) (any, error) {
+		m, err := c.load()
+		if err != nil || m.byOID[a[0].Int] == nil {
+			return nil, err
+		}
+		return f(m.byOID[a[0].Int], a), nil
+	})
+}
+
 // indexDefinition returns the CREATE INDEX, or one column if there is a position that is not 0.
-func (c *catalog) indexDefinition(a values) (any, error) {
-	m, err := c.load()
-	if err != nil {
-		return nil, err
-	}
-	switch r := m.byOID[a[0].Int]; {
-	case r == nil || r.kind != "i":
-		return nil, nil
+func indexDefinition(r *relation, a values) any {
+	switch {
+	case r.kind != "i":
+		return nil
 	case len(a) == 1 || a[1].Int == 0:
-		return r.indexDefinition(), nil
+		return r.indexDefinition()
 	case a[1].Int > 0 && a[1].Int <= int64(len(r.columns)):
-		return r.columns[a[1].Int-1].definition, nil
+		return r.columns[a[1].Int-1].definition
 	}
-	return "", nil
+	return ""
 }
 
-func (c *catalog) constraintDefinition(a values) (any, error) {
-	m, err := c.load()
-	if err != nil {
-		return nil, err
+func constraintDefinition(r *relation, _ values) any {
+	switch r.constraint {
+	case "p":
+		return "PRIMARY KEY " + r.keyList()
+	case "u":
+		return "UNIQUE " + r.keyList()
+	case "c":
+		return "CHECK (" + r.condition + ")"
 	}
-	if r := m.byOID[a[0].Int]; r != nil && r.constraint != "" {
-		return r.constraintDefinition(), nil
-	}
-	return nil, nil
+	return nil
 }
 
-func (c *catalog) viewDefinition(a values) (any, error) {
-	m, err := c.load()
-	if err != nil {
-		return nil, err
+func viewDefinition(r *relation, _ values) any {
+	if r.kind != "v" {
+		return nil
 	}
-	if r := m.byOID[a[0].Int]; r != nil && r.kind == "v" {
-		return r.condition, nil
-	}
-	return nil, nil
+	return r.condition
 }

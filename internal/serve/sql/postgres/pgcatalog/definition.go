@@ -128,13 +128,3 @@ func (r *relation) indexDefinition() string {
 	}
 	return "CREATE " + sql
 }
-
-func (r *relation) constraintDefinition() string {
-	switch r.constraint {
-	case "p":
-		return "PRIMARY KEY " + r.keyList()
-	case "u":
-		return "UNIQUE " + r.keyList()
-	}
-	return "CHECK (" + r.condition + ")"
-}

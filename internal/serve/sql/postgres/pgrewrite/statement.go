@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -102,19 +103,13 @@ func (s *Statement) Bind(n int, v record.Value, t pgvalue.Type) (record.Value, e
 	return v, cmp.Or(err, checkFormat(v, s.formats[n]))
 }
 
-// Params returns the types of the parameters of a statement that is not translated. Only casts tell them.
-func Params(ts []Token) []pgvalue.Type {
-	t, err := parse(ts)
-	if err != nil {
-		return nil
-	}
-	x := newTranslation(newTyper(t, nil, nil, false))
+// CountParams returns the highest number of a parameter in a statement that is not translated.
+func CountParams(ts []Token) (n int) {
+	t := tree{ts: ts}
 	for i := range ts {
-		if ts[i].Kind == sqltext.Parameter {
-			_ = x.parameter(i) // who runs the statement reports the error
-		}
+		n = max(n, t.parameterAt(span{i, i + 1}))
 	}
-	return x.params
+	return n
 }
 
 // BeginsFrom reports whether the token at i begins a FROM clause.
@@ -306,7 +301,7 @@ func (x *translation) castString(i int, c pgvalue.Cast) error {
 }
 
 func (x *translation) setValue(i int, v record.Value) {
-	if literal := pgvalue.Literal(v); literal[0] == '-' {
+	if literal := schema.Literal(v); literal[0] == '-' {
 		x.replace(i, "("+literal+")") // two minus signs would begin a comment
 	} else {
 		x.replace(i, literal)

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 )
@@ -231,24 +232,11 @@ func arrayOf(values []record.Value) record.Value {
 		case v.Type == record.Blob:
 			list[i] = []string{hex.EncodeToString([]byte(v.Data))}
 		case v.Type == record.Real:
-			list[i] = json.Number(Literal(v))
+			list[i] = json.Number(schema.Literal(v))
 		default:
 			list[i] = v.Any()
 		}
 	}
 	text, _ := json.Marshal(list) // all values are valid JSON
 	return record.Of(string(text))
-}
-
-// Literal returns v in SQLite's syntax.
-func Literal(v record.Value) string {
-	switch {
-	case v.Type == record.Text:
-		return "'" + strings.ReplaceAll(v.Data, "'", "''") + "'"
-	case math.IsInf(v.Real, 1):
-		return "9e999"
-	case math.IsInf(v.Real, -1):
-		return "-9e999"
-	}
-	return sqlvalue.Text(v)
 }

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
@@ -77,7 +78,7 @@ func TestParametersOfOtherTypes(t *testing.T) {
 		data, _ := pgtype.NewMap().Encode(c.oid, pgtype.BinaryFormatCode, c.value, nil)
 		fromText, err1 := pgvalue.FromText(pgvalue.Type(c.oid), string(text))
 		fromBinary, err2 := pgvalue.FromBinary(pgvalue.Type(c.oid), data)
-		if a, b := pgvalue.Literal(fromText), pgvalue.Literal(fromBinary); a != c.want || b != c.want {
+		if a, b := schema.Literal(fromText), schema.Literal(fromBinary); a != c.want || b != c.want {
 			t.Errorf("%v: %s (%v) from text, %s (%v) from binary; want %s", c.value, a, err1, b, err2, c.want)
 		}
 	}

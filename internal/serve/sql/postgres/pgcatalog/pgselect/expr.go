@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
@@ -32,7 +32,7 @@ func (p *parser) primary() Expr {
 		if err != nil || n < 1 || n > len(p.args) {
 			panic(sqlstate.SyntaxError.Errorf("there is no parameter %s", t.Text))
 		}
-		return Expr{SQL: p.write("(%s)", pgvalue.Literal(p.args[n-1])), parameter: n}
+		return Expr{SQL: p.write("(%s)", schema.Literal(p.args[n-1])), parameter: n}
 	case t.Is("TRUE"), t.Is("FALSE"):
 		return Expr{SQL: p.next().Text, Kind: Bool}
 	case p.take("CASE"):
