@@ -2,6 +2,8 @@ package sqltext
 
 import (
 	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 )
 
 // Same reports whether two texts of SQL differ only in their spelling: in white space, comments,
@@ -47,29 +49,18 @@ func canonical(sql string, names []string) (out []string) {
 }
 
 func canonicalWord(before, t, after Token, names []string) string {
-	name := lower(t.Ident())
+	name := schema.Lower(t.Ident())
 	switch {
 	case t.Kind == String && t.Text[0] == '\'':
 		return "'" + t.Ident()
 	case before.Is("DEFAULT") && (t.Kind == Name || t.Kind == Word && name != "true" && name != "false" && !slices.Contains(valueWords, name)):
 		return "'" + t.Ident()
 	case t.Kind != Name:
-		return lower(t.Text)
+		return schema.Lower(t.Text)
 	case t.Text[0] == '"' && !slices.Contains(names, name) && !after.Is("(") && !slices.ContainsFunc(beforeName, before.Is):
 		return "'" + t.Ident()
 	case name == "" || digit(name[0]) || lexWord(name, 0) < len(name) || slices.Contains(valueWords, name):
 		return `"` + name // it needs its quotes
 	}
 	return name
-}
-
-// lower converts ASCII letters to lower case, as SQLite does.
-func lower(s string) string {
-	b := []byte(s)
-	for i, c := range b {
-		if c >= 'A' && c <= 'Z' {
-			b[i] += 'a' - 'A'
-		}
-	}
-	return string(b)
 }

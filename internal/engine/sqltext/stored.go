@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 )
 
 // WrapStored returns a valid statement with a function around the values that it stores in some
@@ -127,7 +129,7 @@ func (w *wrapper) query(columns []string, ts []Token) {
 func namesIn(list []Token) (names []string) {
 	for _, t := range list {
 		if t.Kind != Other {
-			names = append(names, lower(t.Ident()))
+			names = append(names, schema.Lower(t.Ident()))
 		}
 	}
 	return names
