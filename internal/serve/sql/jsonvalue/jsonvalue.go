@@ -5,6 +5,7 @@ package jsonvalue
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math"
@@ -66,34 +67,8 @@ func AppendReal(b []byte, f float64) []byte {
 // AppendText appends a JSON string. Bytes that are not UTF-8 become U+FFFD,
 // because JSON cannot represent them.
 func AppendText(b []byte, s string) []byte {
-	const hex = "0123456789abcdef"
-	b = append(b, '"')
-	from := 0 // start of the part that is not appended yet
-	for i := 0; i < len(s); {
-		c := s[i]
-		if c >= ' ' && c != '"' && c != '\\' && c < utf8.RuneSelf {
-			i++
-			continue
-		}
-		if c >= utf8.RuneSelf {
-			r, n := utf8.DecodeRuneInString(s[i:])
-			if r == utf8.RuneError && n == 1 {
-				b = append(append(b, s[from:i]...), "\ufffd"...)
-				from = i + 1
-			}
-			i += n
-			continue
-		}
-		b = append(b, s[from:i]...)
-		if at := strings.IndexByte("\"\\\b\f\n\r\t", c); at >= 0 {
-			b = append(b, '\\', "\"\\bfnrt"[at])
-		} else {
-			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		}
-		i++
-		from = i
-	}
-	return append(append(b, s[from:]...), '"')
+	b, _ = jsontext.AppendQuote(b, s) // the error only reports those bytes
+	return b
 }
 
 var errSurrogate = errors.New("unpaired UTF-16 surrogate in a string")
@@ -105,22 +80,9 @@ func CheckUnicode(raw []byte) error {
 	if !utf8.Valid(raw) {
 		return errors.New("invalid unicode code point: it is not UTF-8")
 	}
-	if !bytes.Contains(raw, []byte(`\u`)) {
-		return nil
-	}
-	high := false // the previous character was the first half of a pair
-	for i := 0; i < len(raw); i++ {
-		unit := uint64(0)
-		if raw[i] == '\\' && i+1 < len(raw) {
-			if i++; raw[i] == 'u' && i+4 < len(raw) {
-				unit, _ = strconv.ParseUint(string(raw[i+1:i+5]), 16, 16)
-				i += 4
-			}
-		}
-		if low := unit>>10 == 0xdc00>>10; low != high {
-			return errSurrogate
-		}
-		high = unit>>10 == 0xd800>>10
+	// With UTF-8, only such a half can make jsontext refuse what json accepts.
+	if bytes.Contains(raw, []byte(`\u`)) && !jsontext.Value(raw).IsValid(jsontext.AllowDuplicateNames(true)) && json.Valid(raw) {
+		return errSurrogate
 	}
 	return nil
 }
