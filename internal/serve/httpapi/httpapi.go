@@ -41,10 +41,9 @@ const (
 
 // Config configures an API.
 type Config struct {
-	Title   string        // title of the OpenAPI document
-	MaxBody int64         // limit for a request's body, in bytes; zero means 8 MiB
-	Stall   time.Duration // how long a client may leave data unread before it is cut off; zero means 30 s
-	Logger  *slog.Logger  // nil discards
+	Title   string       // title of the OpenAPI document
+	MaxBody int64        // limit for a request's body, in bytes; zero means 8 MiB
+	Logger  *slog.Logger // nil discards
 }
 
 // API serves routes under /api/v1.
@@ -71,7 +70,6 @@ type Route struct {
 // New returns an API without routes.
 func New(cfg Config) *API {
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, maxBody)
-	cfg.Stall = cmp.Or(cfg.Stall, stall)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &API{cfg: cfg}
 }
@@ -136,7 +134,7 @@ func (a *API) Body(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 		return nil, Refusal(http.StatusUnsupportedMediaType, "want Content-Type: application/json")
 	}
 	c := http.NewResponseController(w)
-	_ = c.SetReadDeadline(time.Now().Add(a.cfg.Stall))
+	_ = c.SetReadDeadline(time.Now().Add(stall))
 	defer func() { _ = c.SetReadDeadline(time.Time{}) }()
 	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, a.cfg.MaxBody))
 	var large *http.MaxBytesError
@@ -221,13 +219,11 @@ var statusOf = map[codes.Code]int{
 
 // Fail writes an error: {"error": {"code": …, "message": …}}.
 func Fail(w http.ResponseWriter, err error) {
-	var own *refusal
-	code, text := http.StatusInternalServerError, status.Code(err).String()
-	switch {
-	case errors.As(err, &own):
-		code, text = own.status, http.StatusText(own.status)
-	case statusOf[status.Code(err)] != 0:
-		code = statusOf[status.Code(err)]
+	code := cmp.Or(statusOf[status.Code(err)], http.StatusInternalServerError)
+	text := status.Code(err).String()
+	if own, ok := errors.AsType[*refusal](err); ok {
+		code = own.status
+		text = http.StatusText(code)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
@@ -235,13 +231,7 @@ func Fail(w http.ResponseWriter, err error) {
 }
 
 func errorObject(code string, err error) []byte {
-	message := err.Error()
-	if s, ok := status.FromError(err); ok {
-		message = s.Message()
-	}
-	b, err := json.Marshal(map[string]map[string]string{"error": {"code": code, "message": message}})
-	if err != nil {
-		panic(err) // strings are always JSON
-	}
+	fields := object{"code": code, "message": status.Convert(err).Message()}
+	b, _ := json.Marshal(object{"error": fields}) // strings always encode
 	return append(b, '\n')
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc/status"
 
@@ -19,7 +18,6 @@ type Stream struct {
 	a      *API
 	w      http.ResponseWriter
 	r      *http.Request
-	c      *http.ResponseController
 	events bool
 	buf    []byte // events that Add has not sent yet
 
@@ -34,7 +32,7 @@ const flushAt = 32 << 10
 // Stream starts a streamed response. It sends nothing yet, so the response may
 // still become an error.
 func (a *API) Stream(w http.ResponseWriter, r *http.Request) *Stream {
-	s := &Stream{a: a, w: w, r: r, c: http.NewResponseController(w)}
+	s := &Stream{a: a, w: w, r: r}
 	s.events = strings.Contains(r.Header.Get("Accept"), "text/event-stream")
 	kind := "application/x-ndjson"
 	if s.events {
@@ -85,31 +83,7 @@ func (s *Stream) Flush() error {
 // write sends b unless a write has failed before. The caller holds s.mu.
 func (s *Stream) write(b []byte) {
 	if s.err == nil {
-		s.err = s.c.SetWriteDeadline(time.Now().Add(s.a.cfg.Stall))
-	}
-	if s.err == nil {
-		_, s.err = s.w.Write(b)
-	}
-	if s.err == nil {
-		s.err = s.c.Flush()
-	}
-	if s.err == nil {
-		s.err = s.c.SetWriteDeadline(time.Time{})
-	}
-}
-
-// End ends the stream. If err is set, it is the last event. If the client does
-// not read, End aborts the connection.
-func (s *Stream) End(err error) {
-	if s.err != nil || s.r.Context().Err() != nil {
-		if errors.Is(s.err, os.ErrDeadlineExceeded) {
-			s.a.cfg.Logger.Info("disconnected a client that stopped reading", "path", s.r.URL.Path, "client", s.r.RemoteAddr, "after", s.a.cfg.Stall)
-		}
-		panic(http.ErrAbortHandler)
-	}
-	if err != nil {
-		obj := errorObject(status.Code(err).String(), err)
-		_ = s.Send("", "error", obj[:len(obj)-1])
+		s.err = httpd.Send(s.w, b, stall)
 	}
 }
 
@@ -119,12 +93,19 @@ func (s *Stream) Context() context.Context { return s.r.Context() }
 // Begun reports whether something was sent.
 func (s *Stream) Begun() bool { return s.begun }
 
-// Finish ends the stream like End. If nothing was sent yet, err becomes the
-// response.
+// Finish ends the stream. If err is set, it is the last event, or the response if nothing was sent
+// yet. If the client does not read, Finish aborts the connection.
 func (s *Stream) Finish(err error) {
-	if err != nil && !s.begun && s.r.Context().Err() == nil {
+	switch {
+	case errors.Is(s.err, os.ErrDeadlineExceeded):
+		s.a.cfg.Logger.Info("disconnected a client that stopped reading", "path", s.r.URL.Path, "client", s.r.RemoteAddr, "after", stall)
+		panic(http.ErrAbortHandler)
+	case s.err != nil, s.r.Context().Err() != nil:
+		panic(http.ErrAbortHandler)
+	case err != nil && !s.begun:
 		Fail(s.w, err)
-		return
+	case err != nil:
+		obj := errorObject(status.Code(err).String(), err)
+		_ = s.Send("", "error", obj[:len(obj)-1])
 	}
-	s.End(err)
 }

@@ -1,15 +1,29 @@
 package httpd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
+	"time"
 )
 
 // Unbuffered asks nginx and compatible proxies to pass the response on without
 // buffering, which would delay the events of a stream.
 func Unbuffered(w http.ResponseWriter) { w.Header().Set("X-Accel-Buffering", "no") }
+
+// Send sends a part of a response at once. It fails if the client does not read it within stall.
+func Send(w http.ResponseWriter, part []byte, stall time.Duration) error {
+	c := http.NewResponseController(w)
+	if err := c.SetWriteDeadline(time.Now().Add(stall)); err != nil {
+		return err
+	}
+	if _, err := w.Write(part); err != nil {
+		return err
+	}
+	return cmp.Or(c.Flush(), c.SetWriteDeadline(time.Time{})) // with a deadline, HTTP/2 would close a stream that has nothing to send
+}
 
 type connKey struct{}
 

@@ -43,8 +43,7 @@ func (h *Handler) queries(w http.ResponseWriter, r *http.Request) {
 		})
 	}
 	begin := func(columns []string) error {
-		out = newStream(w, h.Stall)
-		out.begin()
+		out = h.beginStream(w)
 		out.columns(columns)
 		out.flush()
 		return out.err

@@ -32,9 +32,6 @@ func (e *parameterError) Error() string {
 // parseStatement parses a statement in any of the forms that errShape lists. Raw is valid JSON.
 func parseStatement(raw json.RawMessage) (statement, error) {
 	raw = bytes.TrimSpace(raw)
-	if len(raw) == 0 {
-		return statement{}, errShape
-	}
 	switch raw[0] {
 	case '"':
 		sql, err := jsonvalue.Text(raw)

@@ -83,23 +83,15 @@ func (h *Handler) health(w http.ResponseWriter, r *http.Request) {
 	if n := most["failure_status"]; n >= 200 && n <= 999 {
 		failure = int(n)
 	}
+	w.Header().Set("Content-Type", "application/json")
 	is, err := h.Node.Health(r.Context())
 	switch queue := float64(is.Queue); {
 	case err != nil || is.Failed != nil:
-		h.healthAnswer(w, failure, nil, cmp.Or(err, is.Failed))
-	case float64(is.Gaps) > most["gaps"], queue > most["max_queue"], is.P99Lag > most["p99_lag"] && queue > most["queue_size"]:
-		h.healthAnswer(w, failure, &is, nil)
-	default:
-		h.healthAnswer(w, http.StatusOK, &is, nil)
-	}
-}
-
-func (h *Handler) healthAnswer(w http.ResponseWriter, status int, is *Health, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	if err != nil {
-		_, _ = w.Write(errorObject(err.Error()))
+		w.WriteHeader(failure)
+		_, _ = w.Write(errorObject(cmp.Or(err, is.Failed).Error()))
 		return
+	case float64(is.Gaps) > most["gaps"], queue > most["max_queue"], is.P99Lag > most["p99_lag"] && queue > most["queue_size"]:
+		w.WriteHeader(failure)
 	}
 	_, _ = fmt.Fprintf(w, `{"response":{"gaps":%d,"members":%d,"p99_lag":%s,"queue_size":%d}}`,
 		is.Gaps, is.Members, jsonvalue.AppendReal(nil, is.P99Lag), is.Queue)

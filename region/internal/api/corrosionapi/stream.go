@@ -15,7 +15,6 @@ import (
 // for the end of the data.
 type stream struct {
 	w     http.ResponseWriter
-	c     *http.ResponseController
 	stall time.Duration
 	buf   []byte
 	err   error
@@ -24,15 +23,12 @@ type stream struct {
 // flushAt is the number of buffered bytes after which they are sent.
 const flushAt = 32 << 10
 
-func newStream(w http.ResponseWriter, stall time.Duration) *stream {
-	return &stream{w: w, c: http.NewResponseController(w), stall: stall}
-}
-
-// begin writes the headers. Clients wait for them, so the caller must flush soon.
-func (s *stream) begin() {
-	s.w.Header()["Content-Type"] = nil
-	httpd.Unbuffered(s.w)
-	s.w.WriteHeader(http.StatusOK)
+// beginStream writes the headers. Clients wait for them, so the caller must flush soon.
+func (h *Handler) beginStream(w http.ResponseWriter) *stream {
+	w.Header()["Content-Type"] = nil
+	httpd.Unbuffered(w)
+	w.WriteHeader(http.StatusOK)
+	return &stream{w: w, stall: h.Stall}
 }
 
 func (s *stream) line(b []byte) {
@@ -43,22 +39,10 @@ func (s *stream) line(b []byte) {
 }
 
 func (s *stream) flush() {
-	if s.err != nil {
-		return
-	}
-	if s.err = s.c.SetWriteDeadline(time.Now().Add(s.stall)); s.err != nil {
-		return
-	}
-	if len(s.buf) > 0 {
-		_, s.err = s.w.Write(s.buf)
-		s.buf = s.buf[:0]
-	}
 	if s.err == nil {
-		s.err = s.c.Flush()
+		s.err = httpd.Send(s.w, s.buf, s.stall)
 	}
-	if s.err == nil {
-		s.err = s.c.SetWriteDeadline(time.Time{}) // otherwise HTTP/2 would close a stream that has nothing to send
-	}
+	s.buf = s.buf[:0]
 }
 
 func (s *stream) columns(names []string) {

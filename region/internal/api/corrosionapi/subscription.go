@@ -132,8 +132,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, watch *subscript
 	if tables := watch.RerunTables(); len(tables) > 0 {
 		w.Header().Set("Firebreak-Rerun-Tables", strings.Join(tables, ", "))
 	}
-	out := newStream(w, h.Stall)
-	out.begin()
+	out := h.beginStream(w)
 	out.flush()
 	if at.from == 0 && !at.skipRows {
 		start := time.Now()
@@ -222,8 +221,7 @@ func (h *Handler) updates(w http.ResponseWriter, r *http.Request) {
 	}
 	defer u.Close()
 	w.Header().Set("Corro-Query-Id", uuid.New().String())
-	out := newStream(w, h.Stall)
-	out.begin()
+	out := h.beginStream(w)
 	out.flush()
 	for out.err == nil {
 		changes, err := u.Next(r.Context())

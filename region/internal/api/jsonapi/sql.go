@@ -27,10 +27,9 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	var out *httpapi.Stream
+	out := h.Stream(w, r)
 	err = h.cfg.API.Query(&regionv1.QueryRequest{Sql: stmt.SQL, Args: args}, httpapi.SendTo(r.Context(), func(res *regionv1.QueryResponse) error {
-		if out == nil {
-			out = h.Stream(w, r)
+		if !out.Begun() {
 			if err := out.Send("", "columns", httpapi.Columns(res.GetColumns())); err != nil {
 				return err
 			}
@@ -49,14 +48,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 		}
 		return out.Flush()
 	}))
-	if out == nil {
-		if err == nil {
-			err = status.Error(codes.Internal, "internal error: the query ended without a result")
-		}
-		httpapi.Fail(w, err)
-		return
-	}
-	out.End(err)
+	out.Finish(err)
 }
 
 // exec runs statements that write, in one transaction.
