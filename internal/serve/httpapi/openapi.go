@@ -70,11 +70,11 @@ func (d *schemas) operation(r Route) object {
 	case r.Stream != "":
 		kind := object{"schema": object{"type": "string", "description": r.Stream}}
 		if r.Event != nil {
-			kind = object{"schema": d.any(r.Event)}
+			kind = object{"schema": d.goType(reflect.TypeOf(r.Event))}
 		}
 		ok = object{"description": r.Stream, "content": object{"application/x-ndjson": kind, "text/event-stream": kind}}
 	case r.Response != nil:
-		ok["content"] = object{"application/json": object{"schema": d.any(r.Response)}}
+		ok["content"] = object{"application/json": object{"schema": d.goType(reflect.TypeOf(r.Response))}}
 	}
 	op := object{"summary": r.Summary, "responses": object{"200": ok, "default": object{
 		"description": "the error and its cause", "content": object{"application/json": object{"schema": object{"$ref": "#/components/schemas/Error"}}},
@@ -100,14 +100,7 @@ func (d *schemas) body(r Route) object {
 	return object{"type": "object"}
 }
 
-// any describes a message, or a struct by its json tags.
-func (d *schemas) any(v any) object {
-	if m, ok := v.(proto.Message); ok {
-		return d.message(m.ProtoReflect().Descriptor())
-	}
-	return d.goType(reflect.TypeOf(v))
-}
-
+// goType describes a message, or a struct by its json tags.
 func (d *schemas) goType(t reflect.Type) object {
 	if t.Implements(reflect.TypeFor[proto.Message]()) {
 		return d.message(reflect.Zero(t).Interface().(proto.Message).ProtoReflect().Descriptor())
@@ -138,17 +131,23 @@ func (d *schemas) goStruct(t reflect.Type) object {
 	if named, ok := reflect.Zero(t).Interface().(interface{ SchemaName() string }); ok {
 		title = named.SchemaName()
 	}
-	if _, ok := d.done[title]; !ok {
-		d.done[title] = object{} // ends the recursion if the struct contains itself
-		properties := object{}
+	return d.named(title, func(properties object) {
 		for _, f := range reflect.VisibleFields(t) {
 			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
 				properties[name] = d.goField(f)
 			}
 		}
-		d.done[title] = object{"type": "object", "properties": properties}
+	})
+}
+
+// named returns a reference to the schema of an object. At the first use, fill adds its properties.
+func (d *schemas) named(name string, fill func(properties object)) object {
+	if d.done[name] == nil {
+		properties := object{}
+		d.done[name] = object{"type": "object", "properties": properties} // before fill, because the object may contain itself
+		fill(properties)
 	}
-	return object{"$ref": "#/components/schemas/" + title}
+	return object{"$ref": "#/components/schemas/" + name}
 }
 
 // goField describes a field of a struct. Its doc tag becomes the description.
@@ -161,17 +160,12 @@ func (d *schemas) goField(f reflect.StructField) object {
 }
 
 func (d *schemas) message(m protoreflect.MessageDescriptor) object {
-	name := string(m.Name())
-	if _, ok := d.done[name]; !ok {
-		d.done[name] = object{} // ends the recursion if the message contains itself
-		properties := object{}
+	return d.named(string(m.Name()), func(properties object) {
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
 			properties[string(f.Name())] = d.field(f)
 		}
-		d.done[name] = object{"type": "object", "properties": properties}
-	}
-	return object{"$ref": "#/components/schemas/" + name}
+	})
 }
 
 func (d *schemas) field(f protoreflect.FieldDescriptor) object {
@@ -182,7 +176,7 @@ func (d *schemas) field(f protoreflect.FieldDescriptor) object {
 	if f.IsList() {
 		return object{"type": "array", "items": one}
 	}
-	if f.Kind() == protoreflect.MessageKind && !f.IsList() {
+	if f.Kind() == protoreflect.MessageKind {
 		return object{"allOf": []object{one}, "nullable": true}
 	}
 	return one
