@@ -22,23 +22,20 @@ type Statement struct {
 
 // Values converts the arguments to protobuf.
 func (s Statement) Values() ([]*clusterv1.Value, error) {
-	out := make([]*clusterv1.Value, len(s.Args))
+	out := make(sqlvalue.Row, len(s.Args))
 	for i, a := range s.Args {
 		v, err := sqlvalue.ParseAPI(a)
 		if err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "argument %d: %v", i+1, err)
 		}
-		out[i] = sqlvalue.ToProto(v)
+		out[i] = v
 	}
-	return out, nil
+	return sqlvalue.ToRow(out).GetValues(), nil
 }
 
 // Columns returns the first line of a result: the names of its columns.
 func Columns(names []string) []byte {
-	b, err := json.Marshal(map[string][]string{"columns": names})
-	if err != nil {
-		panic(err) // strings are always JSON
-	}
+	b, _ := json.Marshal(object{"columns": names}) // strings always encode
 	return b
 }
 

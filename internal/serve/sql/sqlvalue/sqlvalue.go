@@ -42,32 +42,21 @@ func FromRow(r *clusterv1.Row) Row {
 	return out
 }
 
-// ToProto converts a value to a message.
-func ToProto(v record.Value) *clusterv1.Value {
-	out := &clusterv1.Value{}
-	fill(out, v)
-	return out
-}
-
-func fill(out *clusterv1.Value, v record.Value) {
-	switch v.Type {
-	case record.Integer:
-		out.Kind = &clusterv1.Value_Integer{Integer: v.Int}
-	case record.Real:
-		out.Kind = &clusterv1.Value_Real{Real: v.Real}
-	case record.Text:
-		out.Kind = &clusterv1.Value_Text{Text: []byte(v.Data)}
-	case record.Blob:
-		out.Kind = &clusterv1.Value_Blob{Blob: []byte(v.Data)}
-	}
-}
-
 // ToRow converts a row to a message.
 func ToRow(r []record.Value) *clusterv1.Row {
 	out := &clusterv1.Row{Values: make([]*clusterv1.Value, len(r))}
 	values := make([]clusterv1.Value, len(r)) // one allocation: large results have many values
 	for i, v := range r {
-		fill(&values[i], v)
+		switch v.Type {
+		case record.Integer:
+			values[i].Kind = &clusterv1.Value_Integer{Integer: v.Int}
+		case record.Real:
+			values[i].Kind = &clusterv1.Value_Real{Real: v.Real}
+		case record.Text:
+			values[i].Kind = &clusterv1.Value_Text{Text: []byte(v.Data)}
+		case record.Blob:
+			values[i].Kind = &clusterv1.Value_Blob{Blob: []byte(v.Data)}
+		}
 		out.Values[i] = &values[i]
 	}
 	return out
