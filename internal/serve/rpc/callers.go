@@ -4,7 +4,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
-	"sync"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
@@ -17,23 +16,15 @@ type Callers interface {
 	Connected(id identity.ID, cert *x509.Certificate) (closed func())
 }
 
-// countedConn is a connection that Callers knows.
-type countedConn struct {
+// trackedConn is an authenticated connection that calls a function when it is closed.
+type trackedConn struct {
 	net.Conn
 	closed func()
 }
 
-func (c countedConn) Close() error {
+func (c trackedConn) Close() error {
 	c.closed()
 	return c.Conn.Close()
-}
-
-// count tells callers of a connection, until the result is closed. callers may be nil.
-func count(callers Callers, conn net.Conn, id identity.ID, cert *x509.Certificate) net.Conn {
-	if callers == nil {
-		return conn
-	}
-	return countedConn{conn, sync.OnceFunc(callers.Connected(id, cert))}
 }
 
 // countExpired tells callers of a handshake that failed only because the

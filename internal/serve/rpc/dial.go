@@ -103,9 +103,11 @@ func (c guardedTLS) Clone() credentials.TransportCredentials {
 	return guardedTLS{c.TransportCredentials.Clone(), c.source}
 }
 
-// hostOnly is the transport of a unix socket. It refuses connections over IP,
+// hostOnly is a server's transport on a unix socket. It refuses connections over IP,
 // so that a server without TLS is never open to a network.
-type hostOnly struct{}
+type hostOnly struct {
+	credentials.TransportCredentials
+}
 
 var errNotLocal = errors.New("a server without TLS does not accept connections over IP")
 
@@ -123,14 +125,4 @@ func (hostOnly) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, 
 	return conn, hostInfo{credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}, peerProcess(conn)}, nil
 }
 
-func (hostOnly) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("these credentials can be used only by a server")
-}
-
-func (hostOnly) Info() credentials.ProtocolInfo {
-	return credentials.ProtocolInfo{SecurityProtocol: "host"}
-}
-
 func (c hostOnly) Clone() credentials.TransportCredentials { return c }
-
-func (hostOnly) OverrideServerName(string) error { return nil }

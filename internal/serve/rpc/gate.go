@@ -68,7 +68,7 @@ func (g *gate) admit(ctx context.Context, method string) (context.Context, error
 	}
 	if !accesstable.Allowed(role, method) {
 		g.metrics.denied.Inc()
-		g.log.Warn("refused a gRPC call that the caller's role may not make", "peer", c.id.String(), "role", accesstable.RoleName(role), "method", method)
+		g.cfg.Logger.Warn("refused a gRPC call that the caller's role may not make", "peer", c.id.String(), "role", accesstable.RoleName(role), "method", method)
 		return nil, status.Errorf(codes.PermissionDenied, "role %s may not call %s", accesstable.RoleName(role), method)
 	}
 	if slices.Contains(accesstable.TableMethods, path.Base(method)) {
@@ -81,8 +81,8 @@ func (g *gate) admit(ctx context.Context, method string) (context.Context, error
 }
 
 func (g *gate) caller(ctx context.Context) (caller, error) {
-	if g.local {
-		return caller{id: identity.ID{Fleet: g.fleet, Role: identity.Client, Name: LocalName}, local: true}, nil
+	if g.cfg.Local {
+		return caller{id: identity.ID{Fleet: g.cfg.Fleet, Role: identity.Client, Name: LocalName}, local: true}, nil
 	}
 	if p, ok := peer.FromContext(ctx); ok {
 		if info, ok := p.AuthInfo.(identityInfo); ok {
@@ -108,9 +108,9 @@ func (g *gate) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h
 	if resp, err = handle(ctx, req); err != nil {
 		return resp, err
 	}
-	if g.succeeded != nil {
+	if g.cfg.Succeeded != nil {
 		id, _ := PeerID(ctx)
-		g.succeeded(id, req, resp)
+		g.cfg.Succeeded(id, req, resp)
 	}
 	return resp, checkSize(resp)
 }
@@ -189,7 +189,7 @@ func (g *gate) recover(method string, err *error) {
 		return
 	}
 	g.metrics.panics.Inc()
-	g.log.Error("handler panicked", "method", method, "panic", p, "stack", string(debug.Stack()))
+	g.cfg.Logger.Error("handler panicked", "method", method, "panic", p, "stack", string(debug.Stack()))
 	*err = status.Error(codes.Internal, "internal error, see the server's log")
 }
 

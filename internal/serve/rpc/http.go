@@ -19,7 +19,8 @@ const http1 = "http/1.1"
 // maxWeb limits the number of their connections. Further ones are closed.
 const maxWeb = 256
 
-// web serves these callers. Their certificates are checked as for gRPC.
+// web serves these callers. Their certificates are checked as for gRPC. It is its own net.Listener,
+// which accepts the connections that serveConn passes on.
 type web struct {
 	srv   *http.Server
 	conns chan net.Conn
@@ -38,7 +39,7 @@ func newWeb(handler http.Handler) *web {
 		},
 		ConnState: func(c net.Conn, state http.ConnState) {
 			if state == http.StateHijacked { // its handler has its own limit
-				c.(*webConn).release()
+				c.(*webConn).closed()
 			}
 		},
 	}
@@ -47,22 +48,8 @@ func newWeb(handler http.Handler) *web {
 
 // webConn is a connection with an authenticated caller.
 type webConn struct {
-	net.Conn
-	w        *web
-	caller   caller
-	released atomic.Bool
-}
-
-// release stops counting the connection against maxWeb.
-func (c *webConn) release() {
-	if !c.released.Swap(true) {
-		c.w.open.Add(-1)
-	}
-}
-
-func (c *webConn) Close() error {
-	c.release()
-	return c.Conn.Close()
+	trackedConn // its function stops counting it against maxWeb
+	caller      caller
 }
 
 // serveConn serves a connection after its handshake. Its error tells gRPC to
@@ -74,7 +61,7 @@ func (w *web) serveConn(conn net.Conn, from caller) error {
 		conn.Close()
 		return credentials.ErrConnDispatched
 	}
-	c := &webConn{Conn: conn, w: w, caller: from}
+	c := &webConn{trackedConn{conn, sync.OnceFunc(func() { w.open.Add(-1) })}, from}
 	select {
 	case w.conns <- c:
 	case <-w.over:
@@ -88,21 +75,18 @@ func (w *web) run(ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { _ = w.srv.Close() })()
 	defer w.end()
 	w.srv.BaseContext = func(net.Listener) context.Context { return ctx }
-	_ = w.srv.Serve((*webListener)(w)) // returns when the server is closed
+	_ = w.srv.Serve(w) // returns when the server is closed
 }
 
-// webListener accepts the connections that serveConn passes on.
-type webListener web
-
-func (l *webListener) Accept() (net.Conn, error) {
+func (w *web) Accept() (net.Conn, error) {
 	select {
-	case c := <-l.conns:
+	case c := <-w.conns:
 		return c, nil
-	case <-l.over:
+	case <-w.over:
 		return nil, net.ErrClosed
 	}
 }
 
-func (l *webListener) Close() error { l.end(); return nil }
+func (w *web) Close() error { w.end(); return nil }
 
-func (l *webListener) Addr() net.Addr { return &net.TCPAddr{} }
+func (w *web) Addr() net.Addr { return &net.TCPAddr{} }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
+	"time"
 
 	"google.golang.org/grpc/credentials"
 
@@ -65,12 +67,17 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		conn.Close()
 		return nil, nil, fmt.Errorf("identify the client: %w", err)
 	}
-	known := count(c.callers, c.source.GuardConn(conn, raw, state.PeerCertificates), id, state.PeerCertificates[0])
+	cert := state.PeerCertificates[0]
+	known := c.source.GuardConn(conn, raw, state.PeerCertificates)
+	if c.callers != nil {
+		known = trackedConn{known, sync.OnceFunc(c.callers.Connected(id, cert))}
+	}
 	if id.IsPerson() { // a process keeps its streams, so that an expiry costs no request
-		known = endAt(known, raw, state.PeerCertificates[0].NotAfter)
+		expiry := time.AfterFunc(time.Until(cert.NotAfter), func() { _ = raw.Close() }) // closing TLS may wait for the peer
+		known = trackedConn{known, func() { expiry.Stop() }}
 	}
 	if state.NegotiatedProtocol != "h2" {
-		return nil, nil, c.web.serveConn(known, caller{id: id, cert: state.PeerCertificates[0]})
+		return nil, nil, c.web.serveConn(known, caller{id: id, cert: cert})
 	}
 	secure := credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}
 	return known, identityInfo{credentials.TLSInfo{State: state, CommonAuthInfo: secure}, id}, nil

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
@@ -73,7 +74,7 @@ type Server struct {
 func NewServer(cfg ServerConfig) *Server {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	var served *web
-	listener, creds := "socket", credentials.TransportCredentials(hostOnly{})
+	listener, creds := "socket", credentials.TransportCredentials(hostOnly{insecure.NewCredentials()})
 	if !cfg.Local {
 		if cfg.Identity == nil {
 			panic("rpc: a server on TCP needs an identity")
@@ -83,10 +84,7 @@ func NewServer(cfg ServerConfig) *Server {
 		}
 		listener, creds = "tcp", newIdentityTLS(cfg, served)
 	}
-	g := &gate{
-		succeeded: cfg.Succeeded, local: cfg.Local, fleet: cfg.Fleet, log: cfg.Logger,
-		metrics: newMetrics(cfg.Metrics, listener), created: time.Now(),
-	}
+	g := &gate{cfg: cfg, metrics: newMetrics(cfg.Metrics, listener), created: time.Now()}
 	g.stopping, g.stop = context.WithCancel(context.Background())
 	srv := grpc.NewServer(
 		grpc.Creds(creds),
@@ -143,33 +141,23 @@ func (s *Server) drain() {
 		s.Server.GracefulStop()
 	}()
 	defer func() { <-drained }()
-	limit := time.NewTimer(drainTimeout)
-	defer limit.Stop()
-	look := time.NewTicker(streamDrain)
-	defer look.Stop()
-	for {
+	for range drainTimeout / streamDrain {
 		select {
 		case <-drained:
 			return
-		case <-limit.C:
-			s.Server.Stop()
-			return
-		case <-look.C:
-			if s.gate.idle() {
-				s.Server.Stop()
-				return
-			}
+		case <-time.After(streamDrain):
+		}
+		if s.gate.idle() {
+			break
 		}
 	}
+	s.Server.Stop()
 }
 
 // gate checks and counts the calls of one server.
 type gate struct {
-	local     bool
-	fleet     string
-	log       *slog.Logger
-	metrics   *metrics
-	succeeded func(caller identity.ID, request, response any) // nil for none
+	cfg     ServerConfig
+	metrics *metrics
 
 	created  time.Time
 	calls    atomic.Int64    // running calls, without streams
