@@ -3,13 +3,13 @@ package facts
 import (
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 )
 
 // Files in the data directory. A clean stop only removes a file, which works on a full disk.
@@ -28,12 +28,9 @@ type crashes []time.Time
 
 // readCrashes returns the recent crashes, including one that has ended the last run. It takes
 // a missing or damaged file for no crashes.
-func readCrashes(dir string, now time.Time) (c crashes) {
-	if f, err := os.Open(filepath.Join(dir, crashesFile)); err == nil {
-		text, _ := io.ReadAll(io.LimitReader(f, maxCrashesBytes))
-		_ = f.Close()
-		c = parseCrashes(string(text), now)
-	}
+func readCrashes(dir string, now time.Time) crashes {
+	text, _ := statefile.Read(filepath.Join(dir, crashesFile), maxCrashesBytes)
+	c := parseCrashes(string(text), now)
 	if _, err := os.Stat(filepath.Join(dir, runningFile)); err == nil {
 		c = append(c, now)
 	}
@@ -71,11 +68,4 @@ func (c crashes) markRunning(dir string) error {
 		text = fmt.Appendln(text, at.UnixMilli())
 	}
 	return errors.Join(err, os.WriteFile(filepath.Join(dir, crashesFile), text, 0o600))
-}
-
-func markStopped(dir string) error {
-	if err := os.Remove(filepath.Join(dir, runningFile)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -84,7 +86,7 @@ func (m *Monitor) StoppedCleanly() {
 	if m.disk == nil {
 		return
 	}
-	if err := markStopped(m.cfg.Data); err != nil {
+	if err := os.RemoveAll(filepath.Join(m.cfg.Data, runningFile)); err != nil {
 		m.cfg.Logger.Warn("cannot record a clean stop: the next start will count it as a crash", "err", err)
 	}
 }
