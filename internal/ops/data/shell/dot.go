@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
@@ -28,15 +29,6 @@ func dotCommands() []dotCommand {
 		{".quit", "", "exit the shell", func(*shell, context.Context, []string) error { return errQuit }},
 		{".exit", "", "exit the shell", func(*shell, context.Context, []string) error { return errQuit }},
 	}
-}
-
-// commandNames returns the names of the dot-commands.
-func commandNames() []string {
-	var out []string
-	for _, c := range dotCommands() {
-		out = append(out, c.name)
-	}
-	return out
 }
 
 func (s *shell) dot(ctx context.Context, line string) error {
@@ -64,7 +56,7 @@ const tablesSQL = "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view'
 func (s *shell) tables(ctx context.Context, args []string) error {
 	sql := tablesSQL
 	if len(args) > 0 {
-		sql = strings.Replace(sql, " ORDER", " AND name LIKE "+quote(args[0])+" ORDER", 1)
+		sql = strings.Replace(sql, " ORDER", " AND name LIKE "+schema.Literal(record.Of(args[0]))+" ORDER", 1)
 	}
 	r, err := s.DB.ReadSchema(ctx, sql)
 	if err != nil {
@@ -84,7 +76,7 @@ func (s *shell) schema(ctx context.Context, args []string) error {
 		if !strings.ContainsAny(args[0][:1], "\"`[") {
 			name.Kind = sqltext.Word
 		}
-		sql += " AND tbl_name = " + quote(name.Ident()) + " COLLATE NOCASE"
+		sql += " AND tbl_name = " + schema.Literal(record.Of(name.Ident())) + " COLLATE NOCASE"
 	}
 	r, err := s.DB.ReadSchema(ctx, sql+" ORDER BY tbl_name, type DESC, name")
 	if err != nil {
@@ -131,5 +123,3 @@ func (s *shell) help(context.Context, []string) error {
 	fmt.Fprintf(s.Out, "%-18s %s\n", "SQL ;", "a statement may span lines; each write is its own transaction")
 	return nil
 }
-
-func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

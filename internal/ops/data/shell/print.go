@@ -108,24 +108,27 @@ func encode(w io.Writer, v any) error {
 
 // printCSV prints CSV that 'firebreak import csv' can read: see [sqlvalue.Field].
 func printCSV(w io.Writer, r Result) error {
-	if len(r.Columns) == 0 {
-		return nil
-	}
 	out := bufio.NewWriter(w)
-	line := func(n int, field func(i int) string) {
-		for i := range n {
-			if i > 0 {
-				_ = out.WriteByte(',')
-			}
-			_, _ = out.WriteString(field(i))
-		}
-		_ = out.WriteByte('\n')
-	}
-	line(len(r.Columns), func(i int) string { return sqlvalue.Field(record.Of(r.Columns[i])) })
-	for _, row := range r.Rows {
-		line(len(row), func(i int) string { return sqlvalue.Field(row[i]) })
-	}
+	printFields(out, r, ",", sqlvalue.Field)
 	return out.Flush()
+}
+
+// printFields prints a line with the names of the columns, and one for each row.
+func printFields(w io.Writer, r Result, separator string, format func(record.Value) string) {
+	if len(r.Columns) == 0 {
+		return
+	}
+	var header sqlvalue.Row
+	for _, name := range r.Columns {
+		header = append(header, record.Of(name))
+	}
+	for _, row := range append([]sqlvalue.Row{header}, r.Rows...) {
+		fields := make([]string, len(row))
+		for i, v := range row {
+			fields[i] = format(v)
+		}
+		fmt.Fprintln(w, strings.Join(fields, separator))
+	}
 }
 
 func printLine(w io.Writer, r Result) {
@@ -144,22 +147,7 @@ func printLine(w io.Writer, r Result) {
 }
 
 func printTable(w io.Writer, r Result) error {
-	if len(r.Columns) == 0 {
-		return nil
-	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	line := func(n int, text func(i int) string) {
-		for i := range n {
-			if i > 0 {
-				fmt.Fprint(t, "\t")
-			}
-			fmt.Fprint(t, printable.Text(text(i)))
-		}
-		fmt.Fprintln(t)
-	}
-	line(len(r.Columns), func(i int) string { return r.Columns[i] })
-	for _, row := range r.Rows {
-		line(len(row), func(i int) string { return sqlvalue.Text(row[i]) })
-	}
+	printFields(t, r, "\t", func(v record.Value) string { return printable.Text(sqlvalue.Text(v)) })
 	return t.Flush()
 }

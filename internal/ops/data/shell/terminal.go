@@ -98,7 +98,10 @@ func (t *terminalLines) Remember(text string) { t.history.Add(text) }
 
 // completionWords returns the names of the dot-commands and tables, sorted.
 func completionWords(ctx context.Context, db Database) []string {
-	words := commandNames()
+	var words []string
+	for _, c := range dotCommands() {
+		words = append(words, c.name)
+	}
 	if r, err := db.ReadSchema(ctx, tablesSQL); err == nil {
 		for _, row := range r.Rows {
 			words = append(words, row[0].Data)
