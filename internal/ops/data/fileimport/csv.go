@@ -24,7 +24,7 @@ type Format struct {
 
 // CSV is a source of rows in a CSV file.
 type CSV struct {
-	*countingReader
+	fileText
 	Notes []string // what was detected in the file, for the user
 
 	file     *csvfile.File
@@ -39,11 +39,11 @@ type CSV struct {
 // NewCSV opens a CSV file for a table. The columns of the table help to find
 // the header line and the numeric columns.
 func NewCSV(text *io.SectionReader, table Table, format Format) (*CSV, error) {
-	c := &CSV{countingReader: &countingReader{r: text}, table: table, format: format}
+	c := &CSV{fileText: fileText{text}, table: table, format: format}
 	c.null = append([]string{`\N`}, format.Null...) // how PostgreSQL and MySQL write NULL
 	c.format.Names = append(slices.Clone(table.Columns), table.Computed...)
 	var err error
-	c.file, err = csvfile.Open(c.countingReader, c.format.Options)
+	c.file, err = csvfile.Open(text, c.format.Options)
 	if errors.Is(err, csvfile.ErrNoNames) {
 		err = fmt.Errorf("%w: add a header line, or give the names with --columns", err)
 	}

@@ -67,28 +67,14 @@ func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReade
 	})
 }
 
-// countingReader counts the bytes that were read from a file.
-type countingReader struct {
-	r    *io.SectionReader
-	read int64
-}
-
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.read += int64(n)
-	return n, err
-}
-
-func (c *countingReader) Seek(offset int64, whence int) (int64, error) {
-	at, err := c.r.Seek(offset, whence)
-	c.read = at
-	return at, err
-}
+// fileText is the text of a source.
+type fileText struct{ text *io.SectionReader }
 
 // Part implements [Source].
-func (c *countingReader) Part() float64 {
-	if c.r.Size() == 0 {
+func (f fileText) Part() float64 {
+	if f.text.Size() == 0 {
 		return 1
 	}
-	return min(float64(c.read)/float64(c.r.Size()), 1)
+	read, _ := f.text.Seek(0, io.SeekCurrent) // only a move can fail
+	return float64(read) / float64(f.text.Size())
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -23,18 +24,18 @@ const maxLine = 4 << 20
 // NDJSON is a source of rows in a file with one JSON object per line, or with
 // the output of a query: see [queryOutput].
 type NDJSON struct {
-	*countingReader
+	fileText
 	table Table
 }
 
 // NewNDJSON opens a file for a table.
 func NewNDJSON(text *io.SectionReader, table Table) *NDJSON {
-	return &NDJSON{&countingReader{r: text}, table}
+	return &NDJSON{fileText{text}, table}
 }
 
 // Each implements [Source].
 func (n *NDJSON) Each(ctx context.Context, fn func(Row) error) error {
-	data, err := textfile.Unzip(n.countingReader)
+	data, err := textfile.Unzip(n.text)
 	if err != nil {
 		return err
 	}
@@ -121,22 +122,17 @@ func parseObject(text []byte) (columns []string, values []record.Value, err erro
 	if err := jsonvalue.CheckLine(text); err != nil {
 		return nil, nil, err
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	_, err = d.Token()
-	for err == nil && d.More() {
-		var name json.Token
-		if name, err = d.Token(); err != nil {
-			break
-		}
-		var raw json.RawMessage
-		if err = d.Decode(&raw); err != nil {
-			break
-		}
+	d := jsontext.NewDecoder(bytes.NewBuffer(text), json.DefaultOptionsV1())
+	_, _ = d.ReadToken() // after CheckLine, the decoder cannot fail
+	for d.PeekKind() == '"' {
+		token, _ := d.ReadToken()
+		name := token.String()
+		raw, _ := d.ReadValue()
 		v, err := sqlvalue.ParseJSON(raw)
 		if err != nil {
-			return nil, nil, fmt.Errorf("column %v: %w", name, err)
+			return nil, nil, fmt.Errorf("column %s: %w", name, err)
 		}
-		columns, values = append(columns, name.(string)), append(values, v)
+		columns, values = append(columns, name), append(values, v)
 	}
-	return columns, values, err
+	return columns, values, nil
 }
