@@ -24,6 +24,7 @@ import (
 // owner and values have to come out as they are stored.
 type Conn struct {
 	Driver *sqlite3.SQLiteConn
+	Handle native.Stmt // a statement that stays prepared, by which package native reaches the connection
 	Stmts  map[string]*OwnStatement
 	Guard  *Guard // checks statements of users; nil if the connection runs none
 	out    native.Out
@@ -218,6 +219,20 @@ func (c *Conn) many(sql string, args []byte, n int) (rows native.Rows, done int,
 	return s.Native.Run(&c.out, args, n)
 }
 
+// handleSQL is the statement of Conn.Handle.
+const handleSQL = "SELECT 1"
+
+// ForgetStatements closes the statements that are kept prepared, because tables and columns may
+// have changed.
+func (c *Conn) ForgetStatements() {
+	for sql, s := range c.Stmts {
+		if !s.Busy && sql != handleSQL {
+			_ = s.Stmt.Close()
+			delete(c.Stmts, sql)
+		}
+	}
+}
+
 // free returns a kept statement whose rows are not being read.
 func (c *Conn) free(sql string) (*OwnStatement, error) {
 	s, err := c.Kept(sql)
@@ -228,13 +243,7 @@ func (c *Conn) free(sql string) (*OwnStatement, error) {
 }
 
 // KeepLog makes Close leave the write-ahead log as it is.
-func (c *Conn) KeepLog() error {
-	s, err := c.Kept("SELECT 1")
-	if err == nil {
-		err = native.KeepLog(s.Native)
-	}
-	return err
-}
+func (c *Conn) KeepLog() error { return native.KeepLog(c.Handle) }
 
 // CalmAfter is how many statements of the engine run without any of a user before triggers are
 // turned off. Turning them off saves a little with each statement, but SQLite has to prepare all
@@ -251,10 +260,7 @@ func (c *Conn) Triggers(on bool) error {
 	if on != c.Quiet || !on && c.Calm < CalmAfter {
 		return nil
 	}
-	s, err := c.Kept("SELECT 1")
-	if err == nil {
-		err = native.Triggers(s.Native, on)
-	}
+	err := native.Triggers(c.Handle, on)
 	if err == nil {
 		c.Quiet = !on
 	}

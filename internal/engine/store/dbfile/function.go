@@ -17,13 +17,14 @@ import (
 // depend on them: other programs that open the file could not compute them.
 var addedFunctions = map[string]any{"corro_json_contains": jsonContains, "soundex": soundex}
 
-// addFunctions gives a new connection the functions that the driver lacks.
+// addFunctions gives a new connection its Handle, and the functions that the driver lacks.
 func (c *Conn) addFunctions() error {
-	s, err := c.Kept("SELECT 1")
+	s, err := c.Kept(handleSQL)
 	if err != nil {
 		return err
 	}
-	err = errors.Join(native.AddFunctions(s.Native), native.SeparateText(s.Native))
+	c.Handle = s.Native
+	err = errors.Join(native.AddFunctions(c.Handle), native.SeparateText(c.Handle))
 	for name, f := range addedFunctions {
 		err = errors.Join(err, c.Driver.RegisterFunc(name, f, true))
 	}

@@ -128,11 +128,7 @@ func OpenReader(path string, most int64, guarded bool) (*Conn, error) {
 	if guarded {
 		// Triggers call a function that only the writing connection has. Without this, EXPLAIN of
 		// a write could not be prepared.
-		s, err := c.Kept("SELECT 1")
-		if err == nil {
-			err = errors.Join(native.Triggers(s.Native, false), native.ObeyHeapLimit(s.Native))
-		}
-		if err != nil {
+		if err := errors.Join(native.Triggers(c.Handle, false), native.ObeyHeapLimit(c.Handle)); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 		c.LimitUser()

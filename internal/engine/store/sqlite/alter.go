@@ -55,7 +55,7 @@ func (k *catalogue) Alter(o ddl.Step) error {
 		return err
 	}
 	k.db.published.tables.Store(layout.NewTableSet(now.At+1, next))
-	forgetStatements(k.db.writer.c)
+	k.db.writer.c.ForgetStatements()
 	going := goingIn(o)
 	delete(k.saved, going)
 	delete(k.saving, going)
@@ -100,17 +100,6 @@ func (k *catalogue) keepAlive() func() {
 	return func() {
 		close(done)
 		ticking.Wait()
-	}
-}
-
-// forgetStatements closes the statements that are kept prepared, because tables and columns may
-// have changed.
-func forgetStatements(c *dbfile.Conn) {
-	for sql, s := range c.Stmts {
-		if !s.Busy && sql != "SELECT 1" {
-			_ = s.Stmt.Close()
-			delete(c.Stmts, sql)
-		}
 	}
 }
 

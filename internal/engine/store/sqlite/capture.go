@@ -74,13 +74,9 @@ func nothing([]record.Value) error { return nil }
 
 // register adds the SQL functions to the writing connection.
 func (c *capture) register(cn *dbfile.Conn) (err error) {
-	s, err := cn.Kept("SELECT 1")
-	if err != nil {
-		return err
-	}
-	cn.State, err = native.Attach(s.Native, "_fb_capture", "_fb_touch", 2*store.MaxBytes) // the calls have more than the rows
-	c.state, c.any = cn.State, s.Native
-	return cmp.Or(err, native.ObeyHeapLimit(s.Native))
+	cn.State, err = native.Attach(cn.Handle, "_fb_capture", "_fb_touch", 2*store.MaxBytes) // the calls have more than the rows
+	c.state, c.any = cn.State, cn.Handle
+	return cmp.Or(err, native.ObeyHeapLimit(cn.Handle))
 }
 
 // setRowID sets the result of last_insert_rowid(). SQLite would return that of an internal table.

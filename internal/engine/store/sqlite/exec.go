@@ -79,8 +79,8 @@ func (db *DB) exec(ctx context.Context, r Request) ([]Affected, store.Commit, er
 		defer stop()
 		defer x.c.LimitUser()()
 		if moves { // only schema files, which have to load as they are, may have text in double quotes
-			native.QuotedTextInCreate(x.db.writer.capture.any, false)
-			defer native.QuotedTextInCreate(x.db.writer.capture.any, true)
+			native.QuotedTextInCreate(x.c.Handle, false)
+			defer native.QuotedTextInCreate(x.c.Handle, true)
 		}
 		x.db.writer.capture.setRowID(0)
 		out = make([]Affected, len(r.Statements))
@@ -192,7 +192,7 @@ func (x *tx) runUser(ctx context.Context, u *dbfile.UserStatement, s dbfile.Stat
 		return x.adviseKey(err, u.Wrote)
 	}
 	if !u.DDL {
-		out.Rows = native.Changes(x.db.writer.capture.any)
+		out.Rows = native.Changes(x.c.Handle)
 	}
 	return nil
 }

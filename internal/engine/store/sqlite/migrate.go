@@ -99,7 +99,7 @@ func upgradeFile(ctx context.Context, c *dbfile.Conn, tables []schema.Table) err
 		return err
 	}
 	err := (&upgrade{c: c, ctx: ctx, now: time.Now().UnixMilli()}).run(tables)
-	forgetStatements(c)
+	c.ForgetStatements()
 	if err != nil {
 		return errors.Join(err, c.Script("ROLLBACK"))
 	}
@@ -147,7 +147,7 @@ func (u *upgrade) run(configured []schema.Table) error {
 			return err
 		}
 	}
-	forgetStatements(u.c)
+	u.c.ForgetStatements()
 	if err := createEngineTables(u.c); err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func (s *snapshot) begin(ctx context.Context) error {
 		}
 		if s.tables = s.db.tables(); s.tables.At == at {
 			if s.c.At != at {
-				forgetStatements(s.c)
+				s.c.ForgetStatements()
 				s.c.At = at
 			}
 			return s.place()

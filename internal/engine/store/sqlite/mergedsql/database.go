@@ -70,17 +70,13 @@ func (db *database) setUp(pins *runtime.Pinner) error {
 	if err := db.conn.Script("PRAGMA query_only = ON; PRAGMA temp_store = FILE"); err != nil {
 		return err
 	}
-	s, err := db.conn.Kept("SELECT 1")
-	if err != nil {
-		return err
-	}
 	db.conn.LimitUser()
 	db.conn.Guard = dbfile.NewGuard(db.conn, true)
 	tables := make([]native.Table, len(db.tables))
 	for i, t := range db.tables {
 		tables[i] = t.toNative(db.describe)
 	}
-	return errors.Join(native.ObeyHeapLimit(s.Native), native.AddTables(s.Native, tables, pins))
+	return errors.Join(native.ObeyHeapLimit(db.conn.Handle), native.AddTables(db.conn.Handle, tables, pins))
 }
 
 // oneSelect returns the only statement of sql, if it is a SELECT.
