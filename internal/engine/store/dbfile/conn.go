@@ -85,7 +85,7 @@ const options = "&_busy_timeout=" + busyTimeout + "&_mutex=no"
 const busyTimeout = "5000"
 
 // OpenConn opens the database at path. Mode is rwc, rw or ro.
-func OpenConn(path, mode string) (*Conn, error) { return openVia(path, mode, native.Temp{}) }
+func OpenConn(path, mode string) (*Conn, error) { return openVia(path, mode, "") }
 
 // URI returns the URI under which SQLite opens a file. Query is its query string.
 func URI(path, query string) (string, error) {
@@ -93,25 +93,17 @@ func URI(path, query string) (string, error) {
 	return (&url.URL{Scheme: "file", Path: full, RawQuery: query}).String(), err
 }
 
-// openVia opens the database at path. Temp limits its temporary files, unless it is zero. The
-// connection frees temp.
-func openVia(path, mode string, temp native.Temp) (*Conn, error) {
+// openVia opens the database at path through a VFS. An empty name means the default one.
+func openVia(path, mode, vfs string) (*Conn, error) {
 	query := "mode=" + mode + options
-	if temp != (native.Temp{}) {
-		query += "&vfs=" + temp.Name()
+	if vfs != "" {
+		query += "&vfs=" + vfs
 	}
 	dsn, err := URI(path, query)
 	if err != nil {
-		temp.Free()
 		return nil, err
 	}
-	c, err := OpenDSN(dsn)
-	if err != nil {
-		temp.Free()
-		return nil, err
-	}
-	c.Temp = temp
-	return c, nil
+	return OpenDSN(dsn)
 }
 
 // OpenWriter opens the connection that writes, and creates the file if there is none.
@@ -120,13 +112,7 @@ func OpenWriter(path string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	query := "mode=rwc" + options + "&vfs=" + log.Name()
-	dsn, err := URI(path, query)
-	if err != nil {
-		log.Free()
-		return nil, err
-	}
-	c, err := OpenDSN(dsn)
+	c, err := openVia(path, "rwc", log.Name())
 	if err != nil {
 		log.Free()
 		return nil, err

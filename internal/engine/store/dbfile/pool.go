@@ -111,16 +111,20 @@ func (p *Pool) Close() error {
 // may use at most most bytes of temporary files.
 func OpenReader(path string, most int64, guarded bool) (*Conn, error) {
 	var temp native.Temp
+	var vfs string
 	var err error
 	if guarded {
 		if temp, err = native.NewTemp(most); err != nil {
 			return nil, err
 		}
+		vfs = temp.Name()
 	}
-	c, err := openVia(path, "ro", temp)
+	c, err := openVia(path, "ro", vfs)
 	if err != nil {
+		temp.Free()
 		return nil, err
 	}
+	c.Temp = temp
 	// Large sorts and temporary tables go to files, whose size is limited, rather than to memory.
 	if err := c.Script("PRAGMA query_only = ON; PRAGMA cache_size = -4096; PRAGMA temp_store = FILE; PRAGMA trusted_schema = OFF"); err != nil {
 		return nil, errors.Join(err, c.Close())
