@@ -13,8 +13,6 @@ import "C"
 import (
 	"runtime"
 	"sync"
-
-	"github.com/mattn/go-sqlite3"
 )
 
 // LimitBuiltins keeps SQLite's functions within the time limits of statements, on all connections:
@@ -37,8 +35,5 @@ func LimitHeap(limit int64, fn func()) (over bool) {
 // allocates its result at once: the driver crashes if that fails while it passes the blob to a
 // function in Go.
 func ObeyHeapLimit(s Stmt) error {
-	if rc := C.native_obey_heap_limit(s.s); rc != 0 {
-		return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
-	}
-	return nil
+	return errorOf(C.native_obey_heap_limit(s.s))
 }

@@ -43,6 +43,14 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Driver }
 
+// errorOf returns the error for a result code of SQLite, or nil for success.
+func errorOf(rc C.int) error {
+	if rc == 0 {
+		return nil
+	}
+	return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
+}
+
 // Stmt is a prepared statement of the driver. It is valid until the driver's statement is closed.
 // Not safe for concurrent use.
 type Stmt struct {
@@ -159,19 +167,13 @@ func Triggers(s Stmt, on bool) error {
 	if on {
 		n = 1
 	}
-	if rc := C.native_triggers(s.s, n); rc != 0 {
-		return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
-	}
-	return nil
+	return errorOf(C.native_triggers(s.s, n))
 }
 
 // AddFunctions adds SQLite's mathematical functions and generate_series to the connection of s.
 // The driver is built without them.
 func AddFunctions(s Stmt) error {
-	if rc := cmp.Or(C.native_math(s.s), C.native_series(s.s)); rc != 0 {
-		return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
-	}
-	return nil
+	return errorOf(cmp.Or(C.native_math(s.s), C.native_series(s.s)))
 }
 
 // SetRowID sets what last_insert_rowid() returns on the connection of s.
@@ -182,10 +184,7 @@ func Changes(s Stmt) int64 { return int64(C.native_changes(s.s)) }
 
 // KeepLog makes the connection of s leave the write-ahead log as it is when it closes.
 func KeepLog(s Stmt) error {
-	if rc := C.native_keep_log(s.s); rc != 0 {
-		return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
-	}
-	return nil
+	return errorOf(C.native_keep_log(s.s))
 }
 
 // State is memory that a connection shares with Go.

@@ -9,8 +9,6 @@ void native_quoted_text(sqlite3_stmt *s, bool on);
 */
 import "C"
 
-import "github.com/mattn/go-sqlite3"
-
 // KeepText is the SQL function KeepText(value, column, numbers). It returns the value, or fails if that
 // is a text which numeric affinity would turn into a number. Column is for the message. If the column
 // is meant for numbers too, a text passes whose number is written in the same way.
@@ -19,10 +17,7 @@ const KeepText = "_fb_keep_text"
 // SeparateText adds [KeepText] to the connection of s, and makes every word in double quotes a name.
 // SQLite would read an unknown one as text. Definitions of tables and indexes keep that meaning.
 func SeparateText(s Stmt) error {
-	if rc := C.native_text(s.s); rc != 0 {
-		return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
-	}
-	return nil
+	return errorOf(C.native_text(s.s))
 }
 
 // QuotedTextInCreate sets whether a new definition may have text in double quotes. SQLite prepares
