@@ -153,13 +153,17 @@ func (c *Conn) Close() error {
 	return err
 }
 
-// Script runs statements without arguments or results.
-func (c *Conn) Script(sql string) error {
-	if c.undone {
-		return ErrUndone
+// Script runs texts with statements that have no arguments or results, until one fails.
+func (c *Conn) Script(texts ...string) error {
+	for _, sql := range texts {
+		if c.undone {
+			return ErrUndone
+		}
+		if _, err := c.Driver.Exec(sql, nil); err != nil {
+			return err
+		}
 	}
-	_, err := c.Driver.Exec(sql, nil)
-	return err
+	return nil
 }
 
 func (c *Conn) Prepare(sql string) (*sqlite3.SQLiteStmt, error) {

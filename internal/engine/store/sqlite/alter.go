@@ -164,21 +164,12 @@ func (a *alteration) alter(o ddl.Step) (*layout.Table, error) {
 	}
 	t := a.db.catalogue.table(next.Normal())
 	t.HasMetadata.Store(o.Table.HasMetadata.Load())
-	return t, makeTriggers(a.c, t)
+	return t, a.c.Script(t.DDL()...)
 }
 
 func dropTriggers(c *dbfile.Conn, name string) error {
 	for _, op := range []string{"insert", "update", "delete"} {
 		if err := c.Script("DROP TRIGGER IF EXISTS " + schema.Quote("_fb_on_"+op+"_"+name)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func makeTriggers(c *dbfile.Conn, t *layout.Table) error {
-	for _, sql := range t.DDL() {
-		if err := c.Script(sql); err != nil {
 			return err
 		}
 	}
@@ -238,7 +229,7 @@ func (a *alteration) renameTable(t *layout.Table, next schema.Table) (*layout.Ta
 	if err := a.c.Script(sql); err != nil {
 		return nil, err
 	}
-	return made, makeTriggers(a.c, made)
+	return made, a.c.Script(made.DDL()...)
 }
 
 // alterPart adds or drops a column or an index, and returns the table as it is afterwards.

@@ -14,16 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
-// createEngineTables creates the internal tables that are missing.
-func createEngineTables(c *dbfile.Conn) error {
-	for _, sql := range engineTables {
-		if err := c.Script(sql); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // createTables creates or extends tables. It returns the tables to which it has added columns.
 func createTables(c *dbfile.Conn, tables []*layout.Table) (wider []*layout.Table, err error) {
 	for _, t := range tables {
@@ -63,7 +53,7 @@ func createTable(c *dbfile.Conn, t *layout.Table) (added bool, err error) {
 	if err := dropTriggers(c, t.Name); err != nil {
 		return added, err
 	}
-	return added, makeTriggers(c, t)
+	return added, c.Script(t.DDL()...)
 }
 
 // isReplicated reports whether a table in the file has a metadata table.
@@ -78,12 +68,7 @@ func createLocal(c *dbfile.Conn, t *layout.Table, have map[string]string) error 
 		if len(t.Local) == 0 {
 			return fmt.Errorf("it has no CREATE TABLE statement")
 		}
-		for _, sql := range t.Local {
-			if err := c.Script(sql); err != nil {
-				return err
-			}
-		}
-		return nil
+		return c.Script(t.Local...)
 	}
 	if was, err := isReplicated(c, t.Name); err != nil {
 		return err

@@ -148,7 +148,7 @@ func (u *upgrade) run(configured []schema.Table) error {
 		}
 	}
 	u.c.ForgetStatements()
-	if err := createEngineTables(u.c); err != nil {
+	if err := u.c.Script(engineTables...); err != nil {
 		return err
 	}
 	for _, x := range []struct {

@@ -137,7 +137,7 @@ func (db *DB) prepare(ctx context.Context) error {
 	var wider, other []*layout.Table
 	var configured []schema.Table
 	if err := db.writer.inTransaction(func() (err error) {
-		if err = createEngineTables(c); err == nil {
+		if err = c.Script(engineTables...); err == nil {
 			other, err = db.catalogue.addFormer()
 		}
 		if err != nil {
