@@ -299,6 +299,15 @@ func (c *Conn) Rows(ctx context.Context, sql string, args []driver.Value, fn fun
 	return ReadRows(ctx, s.Stmt, args, nil, fn)
 }
 
+// All runs a kept statement and returns its rows, so that the caller may then change their table.
+func (c *Conn) All(ctx context.Context, sql string, args ...record.Value) (rows [][]record.Value, err error) {
+	err = c.Rows(ctx, sql, ToDriver(args), func(r []record.Value) error {
+		rows = append(rows, r)
+		return nil
+	})
+	return rows, err
+}
+
 // First runs a kept statement, and calls fn for as many of its first rows as fill limit bytes. More
 // reports whether there are others. It reads them in one call of SQLite, so it is faster than Rows,
 // but it cannot be interrupted. A row is valid until fn returns, and a text that is kept longer

@@ -270,12 +270,8 @@ func (a *alteration) unmark(t *layout.Table, id record.ColumnID) error {
 
 // eachMore calls fn for the rows of t that have mark among the cells which they do not show.
 func (a *alteration) eachMore(t *layout.Table, mark []byte, fn func(key []record.Value, more []byte) error) error {
-	var found [][]record.Value
 	sql := fmt.Sprintf("SELECT _fb_more, %s FROM %s WHERE _fb_more IS NOT NULL AND instr(_fb_more, ?) > 0", layout.List(keyNames(t)), t.Metadata)
-	err := a.c.Rows(context.Background(), sql, dbfile.ToDriver([]record.Value{record.Of(mark)}), func(r []record.Value) error {
-		found = append(found, r)
-		return nil
-	})
+	found, err := a.c.All(context.Background(), sql, record.Of(mark))
 	for _, r := range found {
 		if err == nil {
 			err = fn(r[1:], []byte(r[0].Data))
@@ -329,11 +325,7 @@ func (a *alteration) remake(t, made *layout.Table) error {
 	if _, err := createTable(a.c, made); err != nil {
 		return err
 	}
-	var keys [][]record.Value
-	err = a.c.Rows(context.Background(), fmt.Sprintf("SELECT %s FROM %s", layout.List(keyNames(was)), keptIn(was)), nil, func(r []record.Value) error {
-		keys = append(keys, r)
-		return nil
-	})
+	keys, err := a.c.All(context.Background(), fmt.Sprintf("SELECT %s FROM %s", layout.List(keyNames(was)), keptIn(was)))
 	for _, key := range keys {
 		if err == nil {
 			err = a.move(was, made, key)

@@ -147,16 +147,12 @@ func addColumn(c *dbfile.Conn, t *layout.Table, def string) error {
 
 // dropViews drops all views.
 func dropViews(c *dbfile.Conn) error {
-	var old []string
-	err := c.Rows(context.Background(), `SELECT name FROM sqlite_schema WHERE type = 'view'`, nil, func(r []record.Value) error {
-		old = append(old, r[0].Data)
-		return nil
-	})
+	views, err := c.All(context.Background(), `SELECT name FROM sqlite_schema WHERE type = 'view'`)
 	if err != nil {
 		return err
 	}
-	for _, name := range old {
-		if err := c.Script("DROP VIEW " + schema.Quote(name)); err != nil {
+	for _, v := range views {
+		if err := c.Script("DROP VIEW " + schema.Quote(v[0].Data)); err != nil {
 			return err
 		}
 	}

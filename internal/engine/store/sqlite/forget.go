@@ -45,11 +45,9 @@ func (db *DB) Forget(ctx context.Context, before time.Time, limit int) (dropped 
 		}
 		// A reader looks for them, because there may be many rows and no index.
 		var due [][]record.Value
-		err := db.file.Inside.With(ctx, func(c *dbfile.Conn) error {
-			return c.Rows(ctx, fmt.Sprintf(sqlTombstones, layout.List(keyNames(t)), t.Metadata), dbfile.ToDriver([]record.Value{record.Of(until), record.Of(limit - dropped)}), func(r []record.Value) error {
-				due = append(due, r)
-				return nil
-			})
+		err := db.file.Inside.With(ctx, func(c *dbfile.Conn) (err error) {
+			due, err = c.All(ctx, fmt.Sprintf(sqlTombstones, layout.List(keyNames(t)), t.Metadata), record.Of(until), record.Of(limit-dropped))
+			return err
 		})
 		if err == nil && len(due) > 0 {
 			err = db.writer.write(mode{}, func(w *work) error { return w.forget(t, due, until, &dropped) })

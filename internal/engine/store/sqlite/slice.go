@@ -162,11 +162,7 @@ func (a *alteration) batch(t *layout.Table, found string, after []record.Value, 
 		span += fmt.Sprintf(" AND (%s) <= (%s)", key, layout.Placeholders(width))
 		args = append(slices.Clone(args), end...)
 	}
-	var rows [][]record.Value
-	err = a.c.Rows(context.Background(), fmt.Sprintf("SELECT * FROM (%s) WHERE %s", found, span), dbfile.ToDriver(args), func(r []record.Value) error {
-		rows = append(rows, r)
-		return nil
-	})
+	rows, err := a.c.All(context.Background(), fmt.Sprintf("SELECT * FROM (%s) WHERE %s", found, span), args...)
 	for _, r := range rows {
 		if err == nil {
 			err = fn(r)

@@ -279,23 +279,16 @@ func (s *snapshot) Scan(name string, key []record.Value, fn func(store.Row, reco
 }
 
 func (s *snapshot) Withheld() ([]store.Withheld, error) {
-	var withheld []*withheldRecord
 	var out []store.Withheld
 	err := s.read(func(ctx context.Context, c *dbfile.Conn) error {
-		err := c.Rows(ctx, sqlWithheldAll, nil, func(r []record.Value) error {
-			withheld = append(withheld, readWithheld(r))
-			return nil
-		})
-		for _, h := range withheld {
-			if err != nil {
-				return err
-			}
-			var w record.Incarnation
-			if w, err = s.writer(c, h.incarnation); err == nil {
+		return c.Rows(ctx, sqlWithheldAll, nil, func(r []record.Value) error {
+			h := readWithheld(r)
+			w, err := s.writer(c, h.incarnation)
+			if err == nil {
 				out = append(out, s.db.listed(h, record.Position{Incarnation: w, Sequence: h.sequence}))
 			}
-		}
-		return err
+			return err
+		})
 	})
 	return out, err
 }

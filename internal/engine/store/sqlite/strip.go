@@ -205,11 +205,7 @@ func Copy(ctx context.Context, path, to string) error {
 	}
 	c, err := dbfile.OpenConn(path, "ro")
 	if err == nil {
-		s, perr := c.Prepare("VACUUM INTO ?")
-		if err = perr; err == nil {
-			err = dbfile.ReadRows(ctx, s, dbfile.ToDriver([]record.Value{record.Of(to)}), nil, func([]record.Value) error { return nil })
-			err = errors.Join(err, s.Close())
-		}
+		_, err = c.All(ctx, "VACUUM INTO ?", record.Of(to))
 		err = errors.Join(err, c.Close())
 	}
 	if err == nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
@@ -61,11 +60,7 @@ func (x *tx) Scan(name string, key []record.Value, fn func(store.Row) error) err
 	if err != nil {
 		return err
 	}
-	var rows []store.Row
-	err = x.c.Rows(context.Background(), t.Scan(len(key), false), dbfile.ToDriver(key), func(r []record.Value) error {
-		rows = append(rows, r)
-		return nil
-	})
+	rows, err := x.c.All(context.Background(), t.Scan(len(key), false), key...)
 	for _, r := range rows {
 		if err != nil {
 			break
