@@ -126,9 +126,11 @@ func QuickCheck(ctx context.Context, c *Conn, name string) error {
 	})
 }
 
-func tableNames(ctx context.Context, c *Conn) (names []string, err error) {
-	err = c.Rows(ctx, `SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\' ORDER BY name`, nil, func(r []record.Value) error {
-		names = append(names, r[0].Data)
+// TableNames returns the names of all tables, in lower case.
+func TableNames(ctx context.Context, c *Conn) (map[string]bool, error) {
+	names := map[string]bool{}
+	err := c.Rows(ctx, `SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'`, nil, func(r []record.Value) error {
+		names[schema.Lower(r[0].Data)] = true
 		return nil
 	})
 	return names, err

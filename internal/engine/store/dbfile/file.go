@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -199,12 +201,12 @@ func (f *File) CheckServing() {
 	}
 	defer done()
 	start := time.Now()
-	var names []string
+	var names map[string]bool
 	err = f.Inside.With(ctx, func(c *Conn) (err error) {
-		names, err = tableNames(ctx, c)
+		names, err = TableNames(ctx, c)
 		return err
 	})
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if err == nil {
 			err = f.Inside.With(ctx, func(c *Conn) error { return QuickCheck(ctx, c, name) })
 		}

@@ -23,7 +23,7 @@ func (l *localTables) read(ddl bool) error {
 	if err != nil || !ddl && l.names != nil && l.schema == v[0].Int {
 		return err
 	}
-	all, err := names(context.Background(), l.db.writer.c)
+	all, err := dbfile.TableNames(context.Background(), l.db.writer.c)
 	if err == nil {
 		err = l.db.file.FailRead(checkMetadata(all))
 	}

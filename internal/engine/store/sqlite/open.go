@@ -212,7 +212,7 @@ func (db *DB) openWriter(ctx context.Context) error {
 	if err := db.writer.capture.register(c); err != nil {
 		return err
 	}
-	all, err := names(ctx, c)
+	all, err := dbfile.TableNames(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -102,7 +102,7 @@ func count(ctx context.Context, c *dbfile.Conn, tables []schema.Table, out *Stri
 	for _, t := range tables {
 		known[t.Name] = true
 	}
-	names, err := names(ctx, c)
+	names, err := dbfile.TableNames(ctx, c)
 	if err == nil {
 		err = checkMetadata(names)
 	}
@@ -145,7 +145,7 @@ func owner(c *dbfile.Conn) (Owner, error) {
 // forget removes what belonged to the former node alone, and makes owner the new one. What is
 // known of replicated tables stays.
 func forget(ctx context.Context, c *dbfile.Conn, owner Owner) error {
-	names, err := names(ctx, c)
+	names, err := dbfile.TableNames(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -176,16 +176,6 @@ func forget(ctx context.Context, c *dbfile.Conn, owner Owner) error {
 		return err
 	}
 	return c.Exec(`INSERT INTO _fb_local_identity VALUES (1, ?, ?, ?, ?, ?)`, int64(format), owner.Fleet, owner.Cluster, owner.Shard, string(owner.Node))
-}
-
-// names returns the names of all tables, in lower case.
-func names(ctx context.Context, c *dbfile.Conn) (map[string]bool, error) {
-	names := map[string]bool{}
-	err := c.Rows(ctx, `SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'`, nil, func(r []record.Value) error {
-		names[schema.Lower(r[0].Data)] = true
-		return nil
-	})
-	return names, err
 }
 
 const sidePrefix = "_fb_rows_"
