@@ -15,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 )
 
 // ErrDamaged says that the content of the file is not what was written to it.
@@ -68,11 +69,7 @@ func (f *File) noteDamage(why error) {
 // this process may have it open: see [FileLock].
 func (f *File) Check() error {
 	cfg := f.cfg
-	var disk unix.Statfs_t
-	if err := unix.Statfs(filepath.Dir(cfg.Path), &disk); err != nil {
-		return err
-	}
-	if free := disk.Bavail * uint64(disk.Bsize); free < roomToOpen && disk.Blocks > 0 { // file systems that report zero blocks do not tell their free space
+	if free := mount.SpaceOf(filepath.Dir(cfg.Path)).Free; free < roomToOpen {
 		return fmt.Errorf("the disk is full: starting needs %d bytes, but only %d are free: %w", roomToOpen, free, unix.ENOSPC)
 	}
 	why, err := os.ReadFile(damageNote(cfg.Path))

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 )
 
 // migrate upgrades the file to the current format, if it has format 5. That takes one
@@ -79,11 +80,7 @@ func roomFor(path string) error {
 			need += fi.Size() / 2
 		}
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(filepath.Dir(path), &disk); err != nil {
-		return err
-	}
-	if free := int64(disk.Bavail) * int64(disk.Bsize); free < need && disk.Blocks > 0 { // file systems that report zero blocks do not tell their free space
+	if free := mount.SpaceOf(filepath.Dir(path)).Free; free < need {
 		return fmt.Errorf("the upgrade needs %d MB of disk space, but only %d MB are free: free some space and start again: %w", need>>20, free>>20, unix.ENOSPC)
 	}
 	return nil
