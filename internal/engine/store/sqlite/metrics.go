@@ -15,7 +15,6 @@ import (
 type metrics struct {
 	reg         prometheus.Registerer
 	all         []prometheus.Collector
-	registered  bool
 	local       *prometheus.CounterVec
 	deliveries  *prometheus.CounterVec
 	applied     prometheus.Counter // of deliveries
@@ -112,18 +111,16 @@ func (m *metrics) register() error {
 			m.unregister()
 			return fmt.Errorf("metrics: %w", err)
 		}
-		m.registered = true
 	}
 	return nil
 }
 
 func (m *metrics) unregister() {
-	if m.registered {
+	if m.reg != nil {
 		for _, c := range m.all {
 			m.reg.Unregister(c)
 		}
 	}
-	m.registered = false
 }
 
 func (m *metrics) synced(took time.Duration) { m.fsyncs.Observe(took.Seconds()) }

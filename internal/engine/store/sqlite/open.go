@@ -107,7 +107,6 @@ func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
 		if db.merger.intents != nil {
 			_ = db.merger.intents.close()
 		}
-		db.metrics.unregister()
 		return nil, err
 	}
 	db.ended.Go(db.tender.tend)
