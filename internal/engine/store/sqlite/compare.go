@@ -23,26 +23,19 @@ type Change struct {
 const maxLostKeys = 10
 
 // Compare returns how replicated tables would change if a restored copy replaced a database. A
-// node may have the database open. Unchanged tables are left out.
+// node may have the database open, but nothing may write the copy. Unchanged tables are left out.
 func Compare(ctx context.Context, database, restored string, tables []schema.Table) (out []Change, err error) {
-	c, err := dbfile.OpenConn(database, "ro")
+	files, err := OpenComparison(database, restored)
 	if err != nil {
 		return nil, fmt.Errorf("compare %s: %w", database, err)
 	}
 	defer func() {
-		if err = errors.Join(err, c.Close()); err != nil {
+		if err = errors.Join(err, files.Close()); err != nil {
 			err = fmt.Errorf("compare %s with %s: %w", database, restored, err)
 		}
 	}()
-	copied, err := dbfile.URI(restored, "mode=ro")
-	if err != nil {
-		return nil, err
-	}
-	if err := c.Exec("ATTACH ? AS copy", copied); err != nil {
-		return nil, err
-	}
 	for _, t := range tables {
-		x, err := compareTable(ctx, c, t)
+		x, err := compareTable(ctx, files.c, t)
 		if err != nil {
 			return nil, fmt.Errorf("table %s: %w", t.Name, err)
 		}
