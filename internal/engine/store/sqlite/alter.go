@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // goingIn returns the column that a step drops; zero for other steps.
@@ -83,22 +84,15 @@ func inOrder(a, b *layout.Table) int {
 // keepAlive calls the watchdog regularly while a single statement may run for long, until the
 // returned function is called.
 func (k *catalogue) keepAlive() func() {
-	done := make(chan struct{})
+	ctx, stop := context.WithCancel(context.Background())
 	var ticking sync.WaitGroup
 	ticking.Go(func() {
-		t := time.NewTicker(time.Second)
-		defer t.Stop()
-		for {
-			select {
-			case <-t.C:
-				k.db.cfg.Progress()
-			case <-done:
-				return
-			}
+		for backoff.Wait(ctx, time.Second) == nil {
+			k.db.cfg.Progress()
 		}
 	})
 	return func() {
-		close(done)
+		stop()
 		ticking.Wait()
 	}
 }

@@ -1,6 +1,9 @@
 package sqlite
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // release checks a withheld record again. If the result has changed, it merges the record. If a
 // later record has replaced it since it was read, nothing happens.
@@ -47,11 +50,8 @@ func (m *merger) retryWithheld() error {
 // releaseAll calls release for records in one transaction. If that fails, or has ended the process
 // before, it releases each by itself.
 func (m *merger) releaseAll(withheld []*withheldRecord) error {
-	alone := false
-	for _, h := range withheld {
-		alone = alone || m.suspects.crashes[h.hash] > 0
-	}
-	if !alone {
+	crashed := func(h *withheldRecord) bool { return m.suspects.crashes[h.hash] > 0 }
+	if !slices.ContainsFunc(withheld, crashed) {
 		err := m.db.writer.write(mode{}, func(w *work) error {
 			return catchPanic(func() error {
 				for _, h := range withheld {

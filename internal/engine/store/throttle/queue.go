@@ -1,6 +1,7 @@
 package throttle
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -172,11 +173,5 @@ func (q *Queue) releaseFirst() {
 }
 
 func (q *Queue) lightest() *Ticket {
-	lightest := q.tickets[0]
-	for _, t := range q.tickets[1:] {
-		if t.weight() < lightest.weight() {
-			lightest = t
-		}
-	}
-	return lightest
+	return slices.MinFunc(q.tickets, func(a, b *Ticket) int { return cmp.Compare(a.weight(), b.weight()) })
 }
