@@ -162,14 +162,7 @@ func contains(ts []sqltext.Token, word string) bool {
 }
 
 // bare returns the name in an identifier, without quotes and in lower case.
-func bare(t sqltext.Token) string {
-	s := t.Text
-	if t.Kind == sqltext.Name || t.Kind == sqltext.String {
-		quote := s[len(s)-1:]
-		s = strings.ReplaceAll(s[1:max(1, len(s)-1)], quote+quote, quote)
-	}
-	return schema.Lower(s)
-}
+func bare(t sqltext.Token) string { return schema.Lower(t.Ident()) }
 
 var aggregateNames = []string{
 	"avg", "count", "sum", "total", "group_concat", "string_agg", "json_group_array", "json_group_object",
