@@ -92,11 +92,7 @@ func New(cfg Config) (*Supervisor, error) {
 	if cfg.To.String() == "" || cfg.Database == "" || cfg.State == "" || cfg.Store == nil || len(cfg.Command) == 0 {
 		return nil, errors.New("checkpoint config: address, database, state, store and command are required")
 	}
-	s := &Supervisor{cfg: cfg.withDefaults(), metrics: newMetrics()}
-	if err := s.metrics.register(cfg.Metrics); err != nil {
-		return nil, fmt.Errorf("checkpoint metrics: %w", err)
-	}
-	return s, nil
+	return &Supervisor{cfg: cfg.withDefaults(), metrics: newMetrics(cfg.Metrics)}, nil
 }
 
 // Status describes the checkpoints of a node's database.
