@@ -201,11 +201,9 @@ func (s *Supervisor) superviseChildren(ctx context.Context) error {
 		s.metrics.ended.WithLabelValues(endReason(err)).Inc()
 		s.restartLog(ctx)
 		if time.Since(start) > time.Minute {
-			pause = backoff.New(backoff.Config{Base: 250 * time.Millisecond, Max: 30 * time.Second}, w.Bits)
+			pause.Reset()
 		}
-		if backoff.Wait(ctx, pause.Next()) != nil {
-			return nil
-		}
+		_ = backoff.Wait(ctx, pause.Next()) // the loop notices the end of ctx
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/benbjohnson/litestream"
@@ -51,15 +52,10 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 	}()
 	c := newCheckpointer(o, at)
 	go c.findSurvives(at) // may hang with a file system, so nothing waits for it
-	told := make(chan struct{})
-	go func() {
-		defer close(told)
-		c.reportStatus(ctx, out)
-	}()
-	defer func() {
-		stop()
-		<-told
-	}()
+	var reporting sync.WaitGroup
+	reporting.Go(func() { c.reportStatus(ctx, out) })
+	defer reporting.Wait()
+	defer stop()
 	if !c.retry(ctx, func() error { return c.prepare(ctx) }) {
 		return nil
 	}
