@@ -315,6 +315,29 @@ func TestWithheldBytesOfAWriterAreCapped(t *testing.T) {
 	}
 }
 
+func TestLateRecordsDoNotPutTheirWriterOverTheCap(t *testing.T) {
+	db := openInside(t, Config{})
+	db.merger.maxWithheld = 1000
+	late := changesetOf(t, db, 1, bigRow("w2", 1))
+	err := db.writer.write(mode{}, func(w *work) error {
+		id, err := w.incarnationID(late.Incarnation)
+		if err != nil {
+			return err
+		}
+		return w.setAside(late.Records[0], &source{at: late.Position(), id: id})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := db.Push(t.Context(), []record.Changeset{changesetOf(t, db, 1, bigRow("w2", 2))})
+	if err != nil || out[0].Status != store.Applied {
+		t.Fatalf("the writer's next changeset: %+v, %v", out, err)
+	}
+	if s := db.Stats(); s.Withheld != 1 || len(s.OverWithheld) > 0 {
+		t.Errorf("%d records are withheld, and over the cap are %q; want 1 and nobody", s.Withheld, s.OverWithheld)
+	}
+}
+
 func TestSnapshotCallsMayBeNested(t *testing.T) {
 	db := openInside(t, Config{})
 	for i := range 3 {

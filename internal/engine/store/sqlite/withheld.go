@@ -23,7 +23,7 @@ const (
 	sqlWithheldAll     = `SELECT ` + withheldColumns + ` FROM _fb_withheld ORDER BY tbl, key, foreign_w`
 	sqlWithheldByHash  = `SELECT ` + withheldColumns + ` FROM _fb_withheld WHERE hash = ?`
 	sqlWithheldToRetry = `SELECT ` + withheldColumns + ` FROM _fb_withheld WHERE foreign_w = 0 AND stub = 0 AND reason <> 'crash' AND (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT 500`
-	sqlOverWithheld    = `SELECT node FROM _fb_withheld JOIN _fb_writers ON id = w GROUP BY node HAVING sum(length(key) + length(cells) + 128) > ? ORDER BY node`
+	sqlOverWithheld    = `SELECT node FROM _fb_withheld JOIN _fb_writers ON id = w WHERE reason <> 'late' GROUP BY node HAVING sum(length(key) + length(cells) + 128) > ? ORDER BY node`
 	sqlPutWithheld     = `INSERT OR REPLACE INTO _fb_withheld (foreign_w, ` + withheldColumns + `) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
 )
 
