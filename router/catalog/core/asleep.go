@@ -23,12 +23,3 @@ func fellAsleepAtHome(before, now []Endpoint) bool {
 	}
 	return false
 }
-
-// keepIfSame returns the earlier list of sleeping machines if the next one equals it. So a reader
-// can tell by the slice that nothing has changed.
-func keepIfSame(earlier, next []Endpoint) []Endpoint {
-	if endpoint.Equal(earlier, next) {
-		return earlier
-	}
-	return next
-}

@@ -65,6 +65,13 @@ const (
 	shareShift  = 32 // and of the bits of Endpoint.MaxShare
 )
 
+func flagIf(flag uint64, set bool) uint64 {
+	if set {
+		return flag
+	}
+	return 0
+}
+
 // claimOf encodes a machine. Of one that the proxy may not use, it keeps only the key and the hand-over.
 func (c *Core) claimOf(region string, m *regionv1.Machine, decoded *endpoint.Decoded) string {
 	key := appendKey(make([]byte, 0, 128), m.GetWorker(), m.GetId()) // on the stack
@@ -78,48 +85,27 @@ func (c *Core) claimOf(region string, m *regionv1.Machine, decoded *endpoint.Dec
 	}
 	e := &decoded.Endpoint
 	candidate := decoded.Candidate
-	flags := uint64(0)
-	for i, set := range []bool{
-		candidate && !e.Failing, e.Warning, e.Suspect, e.Contested, e.Moving,
-		candidate && e.Failing, m.GetCurrent() && !candidate, c.KeepMetadata && m.GetMetadata() != "",
-	} {
-		if set {
-			flags |= 1 << i
-		}
-	}
-	if e.Restarting {
-		flags |= flagRestarting
-	}
-	if e.Terminating {
-		flags |= flagTerminating
-	}
-	if e.Expired {
-		flags |= flagExpired
-	}
-	if candidate && !traits.IsLastResort() {
-		flags |= flagNoLastResort
-	}
-	if m.GetDraining() && !e.Expired {
-		flags |= flagDraining
-	}
-	if e.Gone {
-		flags |= flagUnready
-	}
-	if m.GetDisplacedBy() != "" {
-		flags |= flagDisplaced
-	}
+	asleep := decoded.Asleep
+	flags := flagIf(flagRoutable, candidate && !e.Failing) |
+		flagIf(flagWarning, e.Warning) |
+		flagIf(flagSuspect, e.Suspect) |
+		flagIf(flagContested, e.Contested) |
+		flagIf(flagMoving, e.Moving) |
+		flagIf(flagFailing, candidate && e.Failing) |
+		flagIf(flagIdle, m.GetCurrent() && !candidate) |
+		flagIf(flagMetadata, c.KeepMetadata && m.GetMetadata() != "") |
+		flagIf(flagRestarting, e.Restarting) |
+		flagIf(flagTerminating, e.Terminating) |
+		flagIf(flagExpired, e.Expired) |
+		flagIf(flagHasRoute, !c.KeepRoutes && candidate && len(traits.Routes) > 0) |
+		flagIf(flagNoLastResort, candidate && !traits.IsLastResort()) |
+		flagIf(flagDraining, m.GetDraining() && !e.Expired) |
+		flagIf(flagAsleep, asleep) |
+		flagIf(flagUnready, e.Gone) |
+		flagIf(flagDisplaced, m.GetDisplacedBy() != "") |
+		flagIf(flagRelease, e.Release != "")
 	if c.guarded.note(region, m) {
 		flags |= flagGuarded
-	}
-	if e.Release != "" {
-		flags |= flagRelease
-	}
-	asleep := decoded.Asleep
-	if asleep {
-		flags |= flagAsleep
-	}
-	if !c.KeepRoutes && candidate && len(traits.Routes) > 0 {
-		flags |= flagHasRoute
 	}
 	if c.KeepRoutes && m.GetCurrent() && len(traits.Routes) > 0 {
 		b = appendStrings(binary.AppendUvarint(b, flagRoutes), traits.Routes)

@@ -25,24 +25,13 @@ func appendMove(b []byte, key string, m *regionv1.Machine) []byte {
 	return append(append(b, 0), key...) // no services
 }
 
-// withoutMove returns a claim without the record of appendMove.
-func (c claim) withoutMove() claim {
-	_, rest, _ := c.cut(flagMove)
-	return rest
-}
-
-func (c claim) id() string {
-	f := fields(c.data)
-	f.string()
-	return f.string()
-}
+func (c claim) id() string { return string(c.name().ID) }
 
 // row returns a claim as package claim compares it.
 func (c claim) row(region string) fleetclaim.Row {
-	key := fields(c.data)
 	flags, _ := c.machine()
 	row := fleetclaim.Row{
-		Location: fleetclaim.Location{Region: fleet.Region(region), Worker: fleet.Worker(key.string())},
+		Location: fleetclaim.Location{Region: fleet.Region(region), Worker: c.name().Worker},
 		State:    fleetclaim.Starting, Epoch: 1, Hidden: !c.isCurrent(), Contested: flags&flagContested != 0,
 	}
 	started := flags&(flagRoutable|flagFailing) != 0 && flags&flagTerminating == 0
@@ -84,7 +73,8 @@ func resolveMoves(parts map[string]*part, home string) map[string]*part {
 			if !v.Current {
 				claims[i].data = claims[i].key() + "\x00\x00\x00" // no flags, addresses or services
 			} else if v.Contested {
-				claims[i].data = claims[i].contested()
+				flags, _ := claims[i].machine()
+				claims[i].data = claims[i].withFlags(flags | flagContested)
 			}
 		}
 	}

@@ -45,8 +45,9 @@ func (ch chooser) choose() {
 	if !sameSlice(r.candidates, a.chosen.endpoints) {
 		a.chosen.candidates = r.candidates
 	}
-	if r.ledger == nil { // a ledger needs the very HostNames that it has given out
-		a.chosen.asleep = keepIfSame(before.asleep, r.asleep)
+	// A reader can tell by the slice that nothing has changed. But a ledger needs the very HostNames that it has given out.
+	if r.ledger == nil && endpoint.Equal(before.asleep, r.asleep) {
+		a.chosen.asleep = before.asleep
 	}
 	a.chosen.idle = uint32(r.regions.current() - len(a.chosen.endpoints))
 	a.ranAtHome = len(endpoint.HomeOf(r.candidates)) > 0 || a.ranAtHome && !fellAsleepAtHome(before.asleep, r.asleep)

@@ -86,15 +86,9 @@ func (c claim) withFlags(flags uint64) string {
 func (c claim) withNodeOf(m *regionv1.Machine) string {
 	flags, _ := c.machine()
 	flags &^= flagSuspect | flagRestarting | flagDraining
-	if m.GetSuspect() {
-		flags |= flagSuspect
-	}
-	if m.GetRestarting() {
-		flags |= flagRestarting
-	}
-	if m.GetDraining() && !m.GetExpired() {
-		flags |= flagDraining
-	}
+	flags |= flagIf(flagSuspect, m.GetSuspect())
+	flags |= flagIf(flagRestarting, m.GetRestarting())
+	flags |= flagIf(flagDraining, m.GetDraining() && !m.GetExpired())
 	if m.GetExpired() {
 		flags &^= flagAsleep | flagUnready
 	}
@@ -133,12 +127,7 @@ func (c claim) sockets() (addresses, services fields) {
 
 // labels returns the encoded labels of a claim's routes; empty if it has none.
 func (c claim) labels() fields {
-	labels, _, _ := c.withoutMove().cut(flagRoutes)
+	_, rest, _ := c.cut(flagMove)
+	labels, _, _ := rest.cut(flagRoutes)
 	return labels
-}
-
-// contested returns the data of a claim, with the mark contested.
-func (c claim) contested() string {
-	flags, _ := c.machine()
-	return c.withFlags(flags | flagContested)
 }
