@@ -91,6 +91,18 @@ func TestAMachineServesOnlyTheHostsThatItNames(t *testing.T) {
 	}
 }
 
+func TestALockedOutWorkerLeavesTheOtherMachinesTheirHosts(t *testing.T) {
+	revoked := func(m *regionv1.Machine) {
+		m.Worker = "w0" // so it is the first claim
+		m.Suspect = true
+	}
+	c := startedWithRoutes()
+	c.SetLockedOut([]string{"iad/w0"})
+	c.feed(labelled("iad", 1, "staging.x", revoked), labelled("iad", 2, "shop.x"))
+	c.wantPool(t, now, "shop.x", "http m2")
+	c.wantPool(t, now, "staging.x", "http")
+}
+
 // The judge reads the labels itself. The app is sometimes large enough for a ledger.
 func TestWhateverTheLabelsARequestReachesOnlyAMachineThatNamesItsHost(t *testing.T) {
 	labels := []string{"shop.x", "shop.x/api", "staging.x", "*.x", "eu.y", "*.y", "my_branch.x", ""}

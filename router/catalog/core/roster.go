@@ -105,11 +105,11 @@ func (ch chooser) decode(parts map[string]*part, regions censuses, claims int) (
 			asleep, _ = p.endpoints(slices.Grow(asleep, sleepers), flagAsleep, common, &addresses)
 		}
 		c.Probes.demote(ch.name, p, candidates[firstCandidate:])
+		p.nameHosts(r.names, candidates[firstCandidate:], asleep[firstAsleep:]) // it needs a machine for each claim
 		if len(c.lockedOut) > 0 {
 			candidates = candidates[:firstCandidate+len(slices.DeleteFunc(candidates[firstCandidate:], c.isLockedOut))]
 			asleep = asleep[:firstAsleep+len(slices.DeleteFunc(asleep[firstAsleep:], c.isLockedOut))]
 		}
-		p.nameHosts(r.names, candidates[firstCandidate:], asleep[firstAsleep:])
 	}
 	return candidates, asleep
 }
