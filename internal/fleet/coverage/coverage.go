@@ -25,7 +25,7 @@ const MaxAge = 15 * time.Second
 // covers nothing.
 type State uint8
 
-// The states, from the best to the worst (see Worst).
+// The states, from the best to the worst.
 const (
 	Live        State = 1 // answered by a gateway whose state is up to date
 	Pruned      State = 2 // not asked: as of AsOf it provably had nothing to contribute
@@ -77,35 +77,6 @@ type Part struct {
 	AsOf     time.Time     // Live, Pruned: the answer misses nothing that was settled before; zero if unknown
 	Withheld uint64        // number of records that the region has received but does not show
 	Detail   string        // error text for operators
-}
-
-// Merge combines two parts of one region in one answer: the worse state with its detail,
-// the greater age, the earlier AsOf, and the larger number of withheld records. It is
-// commutative, associative and idempotent.
-func Merge(a, b Part) Part {
-	if a.State == 0 {
-		return b
-	}
-	if b.State == 0 {
-		return a
-	}
-	if compare(a, b) > 0 {
-		a, b = b, a // b has the worse state, or the later detail: keep its detail
-	}
-	out := b
-	out.Age = max(a.Age, b.Age)
-	if a.Age < 0 || b.Age < 0 {
-		out.Age = min(a.Age, b.Age) // negative means never, which is the greatest age
-	}
-	if b.AsOf.IsZero() || !a.AsOf.IsZero() && a.AsOf.Before(b.AsOf) {
-		out.AsOf = a.AsOf
-	}
-	out.Withheld = max(a.Withheld, b.Withheld)
-	return out
-}
-
-func compare(a, b Part) int {
-	return cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(a.Detail, b.Detail))
 }
 
 // Complete reports whether an answer with these parts is complete. listAge is the time

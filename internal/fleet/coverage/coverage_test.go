@@ -69,25 +69,6 @@ func parts(t *rapid.T, label string) coverage.Part {
 	return p
 }
 
-func TestMergeIsASemilattice(t *testing.T) {
-	seeded.Check(t, func(t *rapid.T) {
-		a, b, c := parts(t, "a"), parts(t, "b"), parts(t, "c")
-		m := coverage.Merge
-		if diff := cmp.Diff(m(a, b), m(b, a)); diff != "" {
-			t.Errorf("not commutative: %s", diff)
-		}
-		if diff := cmp.Diff(m(m(a, b), c), m(a, m(b, c))); diff != "" {
-			t.Errorf("not associative: %s", diff)
-		}
-		if diff := cmp.Diff(a, m(a, a)); diff != "" {
-			t.Errorf("not idempotent: %s", diff)
-		}
-		if got := m(a, b).State; got != max(a.State, b.State) {
-			t.Errorf("state %v of %v and %v", got, a.State, b.State)
-		}
-	})
-}
-
 func TestFormsComeBackAsTheyWere(t *testing.T) {
 	seeded.Check(t, func(t *rapid.T) {
 		p := parts(t, "p")
@@ -111,8 +92,7 @@ func TestFormsComeBackAsTheyWere(t *testing.T) {
 func TestJSONIsAnObjectByRegion(t *testing.T) {
 	got, err := json.Marshal(coverage.ByRegion{
 		{Region: "nrt", State: coverage.Stale, Age: 1500 * time.Millisecond},
-		{Region: "iad", State: coverage.Live, AsOf: moment},
-		{Region: "iad", State: coverage.Timeout, Detail: "no answer in time"},
+		{Region: "iad", State: coverage.Timeout, AsOf: moment, Detail: "no answer in time"},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -19,15 +19,6 @@ func (s State) MarshalText() ([]byte, error) {
 	return []byte(names[s]), nil
 }
 
-// UnmarshalText parses a state's name.
-func (s *State) UnmarshalText(b []byte) error {
-	got, err := ParseState(string(b))
-	if err == nil {
-		*s = got
-	}
-	return err
-}
-
 // String formats p as "region: state", with the state's age or time in brackets: "iad:
 // stale(12s)", "ams: pruned(2026-01-02T15:04:05.000Z)".
 func (p Part) String() string {
@@ -54,14 +45,14 @@ func (p Part) String() string {
 
 const timeFormat = "2006-01-02T15:04:05.000Z07:00"
 
-// ByRegion marshals to the JSON object {"REGION": {"state": …}}, sorted by region. Several
-// parts of one region are merged.
+// ByRegion marshals to the JSON object {"REGION": {"state": …}}, sorted by region. It has one
+// part for each region.
 type ByRegion []Part
 
 // MarshalJSON implements json.Marshaler.
 func (c ByRegion) MarshalJSON() ([]byte, error) {
 	entries := Entries{}
-	for _, p := range c.merged() {
+	for _, p := range c {
 		if _, err := p.State.MarshalText(); err != nil {
 			return nil, fmt.Errorf("coverage of %s: %w", p.Region, err)
 		}
@@ -86,20 +77,6 @@ func (c *ByRegion) UnmarshalJSON(data []byte) error {
 	}
 	*c = out
 	return nil
-}
-
-func (c ByRegion) merged() []Part {
-	parts := slices.Clone([]Part(c))
-	slices.SortStableFunc(parts, func(a, b Part) int { return strings.Compare(string(a.Region), string(b.Region)) })
-	out := parts[:0]
-	for _, p := range parts {
-		if n := len(out); n > 0 && out[n-1].Region == p.Region {
-			out[n-1] = Merge(out[n-1], p)
-			continue
-		}
-		out = append(out, p)
-	}
-	return out
 }
 
 func (e Entry) part(region fleet.Region) (Part, error) {
