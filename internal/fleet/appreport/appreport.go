@@ -196,15 +196,14 @@ func checkHostPort(s string) error {
 	if len(s) > MaxAddress {
 		return fmt.Errorf("address of %d bytes is over the limit of %d", len(s), MaxAddress)
 	}
-	i := strings.LastIndexByte(s, ':')
-	if i < 0 {
+	host, portText, found := strings.CutLast(s, ":")
+	if !found {
 		return fmt.Errorf("address %q has no port", s)
 	}
-	port, err := strconv.ParseUint(s[i+1:], 10, 16)
+	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil || port == 0 {
 		return fmt.Errorf("address %q: bad port", s)
 	}
-	host := s[:i]
 	if inner, ok := strings.CutPrefix(host, "["); ok {
 		inner, ok = strings.CutSuffix(inner, "]")
 		if _, err := netip.ParseAddr(inner); !ok || err != nil || strings.Contains(inner, "%") {

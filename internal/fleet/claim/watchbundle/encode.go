@@ -1,6 +1,7 @@
 package watchbundle
 
 import (
+	"encoding/binary"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -85,12 +86,7 @@ type encoder struct {
 	invalid bool // a text was not UTF-8
 }
 
-func (e *encoder) varint(n uint64) {
-	for ; n >= 0x80; n >>= 7 {
-		e.out = append(e.out, byte(n)|0x80)
-	}
-	e.out = append(e.out, byte(n))
-}
+func (e *encoder) varint(n uint64) { e.out = binary.AppendUvarint(e.out, n) }
 
 func (e *encoder) number(field, n uint64) {
 	if n != 0 {
