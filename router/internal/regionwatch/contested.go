@@ -12,8 +12,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -60,41 +58,34 @@ func (s *Set) findContests() (out []contestedMachine) {
 	if len(twice) == 0 {
 		return nil
 	}
-	running := map[string]machineClaims{}
+	running := map[string][]claim.Row{}
 	for _, h := range watches {
 		h.eachLiveMachine(func(p packed.Machine) {
 			if !twice[hashID(p)] {
 				return
 			}
 			if m := p.Unpack(); m.GetCurrent() && claim.StateOf(m) == claim.Started {
-				all := running[m.GetId()]
-				running[m.GetId()] = machineClaims{append(all.regions, h.name), append(all.machines, m)}
+				running[m.GetId()] = append(running[m.GetId()], claim.RowOf(h.name, m))
 			}
 		})
 	}
 	for _, id := range slices.Sorted(maps.Keys(running)) {
-		if places := running[id].locations(); places != nil {
+		if places := locationsOf(running[id]); places != nil {
 			out = append(out, contestedMachine{id, places})
 		}
 	}
 	return out
 }
 
-// machineClaims are the claims of one machine, each with its region.
-type machineClaims struct {
-	regions  []fleet.Region
-	machines []*regionv1.Machine
-}
-
-// locations returns where the machine runs, or nil if that is in fewer than two regions.
+// locationsOf returns where the machine of some rows runs, or nil if that is in fewer than two regions.
 // Two copies within one region raise an alarm there.
-func (c machineClaims) locations() []string {
+func locationsOf(rows []claim.Row) []string {
 	shown := map[fleet.Region]bool{}
 	epochs := map[string]uint64{}
-	for i, m := range watch.ResolveClaims(c.regions, c.machines) {
-		if m.GetCurrent() {
-			shown[c.regions[i]] = true
-			epochs[string(c.regions[i])+"/"+m.GetWorker()] = m.GetEpoch()
+	for _, v := range claim.Across(rows) {
+		if v.Current {
+			shown[v.Row.Location.Region] = true
+			epochs[v.Row.Location.String()] = v.Row.Epoch
 		}
 	}
 	if len(shown) < 2 {
