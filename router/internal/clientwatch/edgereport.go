@@ -44,7 +44,6 @@ var edgeKinds = []alarm.Kind{alarm.Template, alarm.XDS, alarm.Route, alarm.Certi
 type edgeReports struct {
 	mu      sync.Mutex
 	reports map[*clientWatch]*routerv1.EdgeReport
-	names   map[string]int // connections by the name in their certificate
 }
 
 // set stores the report of a connection.
@@ -52,10 +51,7 @@ func (e *edgeReports) set(w *clientWatch, r *routerv1.EdgeReport) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.reports == nil {
-		e.reports, e.names = map[*clientWatch]*routerv1.EdgeReport{}, map[string]int{}
-	}
-	if e.reports[w] == nil {
-		e.names[r.GetName()]++
+		e.reports = map[*clientWatch]*routerv1.EdgeReport{}
 	}
 	e.reports[w] = r
 }
@@ -65,14 +61,12 @@ func (e *edgeReports) remove(w *clientWatch) *routerv1.EdgeReport {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.reports[w]
-	if r == nil {
-		return nil
-	}
 	delete(e.reports, w)
-	if e.names[r.GetName()]--; e.names[r.GetName()] > 0 {
-		return nil
+	for _, other := range e.reports {
+		if other.GetName() == r.GetName() {
+			return nil
+		}
 	}
-	delete(e.names, r.GetName())
 	return r
 }
 
@@ -125,15 +119,13 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	out.Place = boundedPlace(r.GetPlace())
 	out.HomeFallback = printable.Clip(r.GetHomeFallback(), maxWordBytes)
 	out.ExposedCount = r.GetExposedCount()
-	for _, app := range r.GetExposedApps()[:min(len(r.GetExposedApps()), maxExposedApps)] {
-		out.ExposedApps = append(out.ExposedApps, printable.Clip(app, maxWordBytes))
-	}
+	out.ExposedApps = boundedNames(r.GetExposedApps(), maxExposedApps)
 	for _, s := range r.GetSpills()[:min(len(r.GetSpills()), endpoint.MaxSpills)] {
 		out.Spills = append(out.Spills, boundedSpill(s))
 	}
 	out.ProbeFindings, out.ProbeFindingCount = boundedFindings(r)
 	out.ClosedPaths = boundedPaths(r.GetClosedPaths())
-	out.OpenRegions = boundedRegions(r.GetOpenRegions())
+	out.OpenRegions = boundedNames(r.GetOpenRegions(), maxClosedPaths)
 	out.LaterOrders = boundedOrders(r.GetLaterOrders())
 	if from, ok := peer.FromContext(ctx); ok {
 		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
@@ -148,6 +140,15 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	}
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	return out
+}
+
+// boundedNames returns a copy of the first names of apps, regions or hosts. An empty list stays distinct from nil.
+func boundedNames(names []string, limit int) []string {
+	names = slices.Clone(names[:min(len(names), limit)])
+	for i, name := range names {
+		names[i] = printable.Clip(name, maxWordBytes)
+	}
+	return names
 }
 
 // boundedOrders returns a client's orders within the limits. It drops versions that no clock gives, because
@@ -179,18 +180,11 @@ func boundedPlace(reported *routerv1.Place) *routerv1.Place {
 	if reported == nil {
 		return nil
 	}
-	clip := func(names []string) []string {
-		names = slices.Clone(names[:min(len(names), maxPlaceNames)])
-		for i, name := range names {
-			names[i] = printable.Clip(name, maxWordBytes)
-		}
-		return names
-	}
 	p := endpoint.PlaceOf(reported)
 	p.Home = printable.Clip(p.Home, maxWordBytes)
 	p.Locality = printable.Clip(p.Locality, maxNameBytes)
-	p.Failover = clip(p.Failover)
-	p.Hosts = clip(p.Hosts)
+	p.Failover = boundedNames(p.Failover, maxPlaceNames)
+	p.Hosts = boundedNames(p.Hosts, maxPlaceNames)
 	p.PrivateNetworks = p.PrivateNetworks[:min(len(p.PrivateNetworks), maxPlaceNames)]
 	return p.Proto()
 }

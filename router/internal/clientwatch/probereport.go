@@ -54,11 +54,3 @@ func boundedPaths(all []*routerv1.ClosedPath) (out []*routerv1.ClosedPath) {
 	}
 	return out
 }
-
-// boundedRegions returns the names of regions within the limits.
-func boundedRegions(all []string) (out []string) {
-	for _, region := range all[:min(len(all), maxClosedPaths)] {
-		out = append(out, printable.Clip(region, maxWordBytes))
-	}
-	return out
-}
