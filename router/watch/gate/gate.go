@@ -69,7 +69,9 @@ type app struct {
 	name   fleet.App
 	rows   map[follow.Key]*row
 	hidden int // rows without a stand-in
-	denied map[follow.Key]denial
+
+	// The content that an operator keeps in its region. Zero stands for the next version that comes.
+	denied map[follow.Key]content.Digest
 
 	// As of the last Tick: see Wait.
 	held, listWasOpen bool
@@ -179,7 +181,7 @@ func (g *Gate) pass(a *app, k follow.Key, untried bool) {
 
 func (g *Gate) app(name fleet.App) *app {
 	if g.apps[name] == nil {
-		g.apps[name] = &app{name: name, rows: map[follow.Key]*row{}, denied: map[follow.Key]denial{}, trial: newTrial()}
+		g.apps[name] = &app{name: name, rows: map[follow.Key]*row{}, denied: map[follow.Key]content.Digest{}, trial: newTrial()}
 	}
 	return g.apps[name]
 }
@@ -227,7 +229,7 @@ func (g *Gate) forgetIfDone(a *app) {
 // Listed must be called when a ready gateway has sent all machines of an app.
 func (g *Gate) Listed(name fleet.App) {
 	if a := g.apps[name]; a != nil {
-		maps.DeleteFunc(a.denied, func(k follow.Key, _ denial) bool { return a.rows[k] == nil })
+		maps.DeleteFunc(a.denied, func(k follow.Key, _ content.Digest) bool { return a.rows[k] == nil })
 		g.forgetIfDone(a)
 	}
 }

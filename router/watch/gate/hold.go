@@ -24,11 +24,6 @@ type Hold struct {
 	Waits   bool // it has not gone abroad
 }
 
-// denial is an operator's order to keep a row's content in its region.
-type denial struct {
-	digest content.Digest // zero stands for the next version that comes
-}
-
 // mayPass reports whether a survival would pass a row.
 func (g *Gate) mayPass(a *app, k follow.Key) bool {
 	return !a.isDenied(k) && !g.deniesApp(a.name)
@@ -43,9 +38,9 @@ func (a *app) isDenied(k follow.Key) bool {
 func (a *app) reviewDenial(k follow.Key, newest content.Digest) {
 	switch d, denied := a.denied[k]; {
 	case !denied:
-	case d.digest == 0:
-		a.denied[k] = denial{newest}
-	case !d.digest.Same(newest):
+	case d == 0:
+		a.denied[k] = newest
+	case !d.Same(newest):
 		delete(a.denied, k)
 	}
 }
@@ -145,7 +140,7 @@ func (g *Gate) Deny(k follow.Key) []Hold {
 	holds := slices.DeleteFunc(g.holdsOf(k), func(h Hold) bool { return !h.Waits })
 	for _, h := range holds {
 		a := g.apps[h.App]
-		a.denied[h.Key] = denial{a.rows[h.Key].newest.Digest}
+		a.denied[h.Key] = a.rows[h.Key].newest.Digest
 		g.askAgain(a, h.Key)
 		g.watchers.Resend(a.name, h.Key, a.testedAt)
 		if len(a.denied) == len(a.rows) { // the operator has found the culprits, so later rows get a trial of their own

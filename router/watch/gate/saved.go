@@ -45,7 +45,7 @@ func (g *Gate) Save() (out []Saved) {
 			s.Hold = &SavedHold{Tester: a.tester, TriesLeft: a.triesLeft, LostAtHome: a.lostAtHome}
 		}
 		for _, k := range slices.SortedFunc(maps.Keys(a.denied), follow.Compare) {
-			s.Denied = append(s.Denied, SavedRow{k.Worker, k.ID, a.denied[k].digest})
+			s.Denied = append(s.Denied, SavedRow{k.Worker, k.ID, a.denied[k]})
 		}
 		if s.Hold != nil || s.Denied != nil {
 			out = append(out, s)
@@ -72,6 +72,6 @@ func (g *Gate) Restore(s Saved) {
 		g.proxies.away[a.tester] = absence{until: patience.Return}
 	}
 	for _, row := range s.Denied {
-		a.denied[follow.Key{Worker: row.Worker, ID: row.ID}] = denial{row.Digest}
+		a.denied[follow.Key{Worker: row.Worker, ID: row.ID}] = row.Digest
 	}
 }
