@@ -27,27 +27,26 @@ func (c *Client) addNewApps(p directoryChange) {
 		c.leftOut[p.region] = true
 		return
 	}
-	var apps []fleet.App
 	if p.app == "" {
-		apps = c.hub.cfg.Directory.Apps(p.region)
+		c.addImplicit(p.region, c.hub.cfg.Directory.Apps(p.region)...)
 	} else if c.appStatus(p.region, p.app).Class > 0 {
-		apps = []fleet.App{p.app}
+		c.addImplicit(p.region, p.app)
 	}
+}
+
+// addImplicit starts to watch some apps of a region, as far as there is room.
+func (c *Client) addImplicit(region fleet.Region, apps ...fleet.App) {
 	for _, app := range apps {
 		if c.session.Watches(app) {
 			continue
 		}
 		if !c.hasRoom() {
-			c.leftOut[p.region] = true
+			c.leftOut[region] = true
 			return
 		}
-		c.addImplicit(app)
+		c.add(app, false)
+		c.implicit[app] = true
 	}
-}
-
-func (c *Client) addImplicit(app fleet.App) {
-	c.add(app, false)
-	c.implicit[app] = true
 }
 
 // updateAllApps adds apps that a limit had kept out, and notes whether an app may be

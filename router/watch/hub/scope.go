@@ -112,16 +112,8 @@ func (c *Client) addRoutedApps(p directoryChange) {
 	if p.app == "" {
 		c.feeds[p.region].Read(func(core *watch.Region) { apps = core.Routed.Apps() })
 	}
-	for _, app := range apps {
-		if c.session.Watches(app) || !c.hasRoute(p.region, app) {
-			continue
-		}
-		if c.session.AppCount() >= MaxAllApps {
-			c.leftOut[p.region] = true
-			return
-		}
-		c.addImplicit(app)
-	}
+	apps = slices.DeleteFunc(apps, func(app fleet.App) bool { return c.session.Watches(app) || !c.hasRoute(p.region, app) })
+	c.addImplicit(p.region, apps...)
 }
 
 func (f *Feed) routedState() (state watch.RoutedState) {
