@@ -92,14 +92,10 @@ func (s *Session) resolveClaims(j *watchedApp, id fleet.MachineID, changed *clie
 		c, m, was := claims[i], machines[i], *claims[i]
 		c.otherCurrent, c.otherContested = v.Current != m.GetCurrent(), v.Contested != m.GetContested()
 		if c == changed || *c != was {
-			s.sendMachine(j.name, c.share.region, v.Mark(m, movedAway))
-			s.out[len(s.out)-1].OnTrial = c.onTrial
+			marked := &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Machine{Machine: v.Mark(m, movedAway)}}
+			s.out = append(s.out, Message{App: j.name, Region: c.share.region, Other: marked, OnTrial: c.onTrial})
 		}
 	}
-}
-
-func (s *Session) sendMachine(app fleet.App, region fleet.Region, m *regionv1.Machine) {
-	s.send(app, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Machine{Machine: m}})
 }
 
 // movedAway is why a claim that another region hides gets no traffic.

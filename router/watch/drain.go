@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -12,7 +13,14 @@ import (
 )
 
 // TakeToWake returns the subscribers that got new events or questions since the last call.
-func (r *Region) TakeToWake() []Subscriber { return r.outboxes.takeToWake() }
+func (r *Region) TakeToWake() []Subscriber {
+	if len(r.outboxes.toWake) == 0 {
+		return nil
+	}
+	out := slices.Sorted(maps.Keys(r.outboxes.toWake))
+	clear(r.outboxes.toWake)
+	return out
+}
 
 // Drain returns the next events for sub, about limit of them, and reports whether there are
 // more. It overwrites buffer, which may be nil.
@@ -56,9 +64,7 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 		e.Ended = ended && e.Kind == Gone
 		events = append(events, e)
 	}
-	if len(events)-first > 1 {
-		endpoint.ServingFirst(events[first:], func(e Event) bool { return e.Kind == Upsert && e.Machine.Serves() })
-	}
+	endpoint.ServingFirst(events[first:], func(e Event) bool { return e.Kind == Upsert && e.Machine.Serves() })
 	return events
 }
 

@@ -1,9 +1,6 @@
 package watch
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/follow"
 )
@@ -32,10 +29,16 @@ func (o *outboxes) isUngated(sub Subscriber) bool { return o.all[sub].ungated }
 // drop removes the events of an app. Drain skips it in its queue.
 func (o *outboxes) drop(sub Subscriber, app fleet.App) { delete(o.all[sub].apps, app) }
 
-// eventsOf returns a subscriber's events of an app, and wakes it.
+// eventsOf returns a subscriber's events of an app. It queues them, and wakes the subscriber.
 func (o *outboxes) eventsOf(it *interest, sub Subscriber) *pendingApp {
 	o.toWake[sub] = struct{}{}
-	return o.all[sub].app(it.app)
+	c := o.all[sub]
+	d := c.app(it.app)
+	if !d.inOrder {
+		d.inOrder = true
+		c.order = append(c.order, it.app)
+	}
+	return d
 }
 
 // statusOf is eventsOf for a status. After a restart, thousands of apps wait for their first list, and that
@@ -45,7 +48,11 @@ func (o *outboxes) statusOf(it *interest, sub Subscriber) *pendingApp {
 		return o.eventsOf(it, sub)
 	}
 	o.toWake[sub] = struct{}{}
-	return o.all[sub].appLater(it.app)
+	c := o.all[sub]
+	if c.apps[it.app] == nil {
+		c.later = append(c.later, it.app)
+	}
+	return c.app(it.app)
 }
 
 // change queues a change of a machine, unless the app's first list is still to come.
@@ -53,15 +60,6 @@ func (o *outboxes) change(it *interest, sub Subscriber, k Key, ended bool) {
 	if it.open {
 		o.eventsOf(it, sub).add(k, ended)
 	}
-}
-
-func (o *outboxes) takeToWake() []Subscriber {
-	if len(o.toWake) == 0 {
-		return nil
-	}
-	out := slices.Sorted(maps.Keys(o.toWake))
-	clear(o.toWake)
-	return out
 }
 
 // outbox holds the events that wait for one subscriber. It holds at most one per machine, and the
@@ -74,30 +72,14 @@ type outbox struct {
 	large   bool        // apps has had many entries, and a map never shrinks
 }
 
-// app returns the events of an app, and queues them.
+// app returns the events of an app. If they are new, the caller must queue them.
 func (c *outbox) app(app fleet.App) *pendingApp {
 	d := c.apps[app]
 	if d == nil {
-		d = c.newApp(app)
+		d = &pendingApp{}
+		c.large = c.large || len(c.apps) > 64
+		c.apps[app] = d
 	}
-	if !d.inOrder {
-		d.inOrder, c.order = true, append(c.order, app)
-	}
-	return d
-}
-
-// appLater is like app, but the events do not delay those of other apps.
-func (c *outbox) appLater(app fleet.App) *pendingApp {
-	d := c.apps[app]
-	if d == nil {
-		d, c.later = c.newApp(app), append(c.later, app)
-	}
-	return d
-}
-
-func (c *outbox) newApp(app fleet.App) *pendingApp {
-	d := &pendingApp{}
-	c.apps[app], c.large = d, c.large || len(c.apps) > 64
 	return d
 }
 
