@@ -76,16 +76,11 @@ func verifyChain(certs []*x509.Certificate, roots *x509.CertPool) error {
 // fleetOf returns the fleet in cfg's client certificate, or "" if there is none.
 func fleetOf(cfg *tls.Config) string {
 	cert, err := clientCertificate(cfg)
-	if err != nil || cert == nil {
+	if err != nil || cert == nil || len(cert.Certificate) == 0 {
 		return ""
 	}
-	leaf := cert.Leaf
-	if leaf == nil && len(cert.Certificate) > 0 {
-		if leaf, err = x509.ParseCertificate(cert.Certificate[0]); err != nil {
-			return ""
-		}
-	}
-	if leaf == nil || len(leaf.URIs) != 1 {
+	leaf, err := x509.ParseCertificate(cert.Certificate[0])
+	if err != nil || len(leaf.URIs) != 1 {
 		return ""
 	}
 	return leaf.URIs[0].Host
