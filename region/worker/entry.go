@@ -14,7 +14,6 @@ import (
 type entry struct {
 	id     string // as it is published
 	source *sourceState
-	born   time.Time         // when it was first listed; zero if it was adopted from a row
 	want   *regionv1.Machine // the row that it should have; never modified, only replaced
 	queued *regionv1.Machine // what want was when it was last added to the backlog; nil unless it waits there
 
@@ -27,16 +26,11 @@ type entry struct {
 	refused   string            // why it lacks some of its routes
 	warning   string            // about its routes and protocols
 
-	probe   probe
-	boots   int     // restarts that were seen
-	result  outcome // of its own check, or else of its source's
-	healthy bool    // it has been healthy since its last start
-	waking  bool    // its row went from asleep to starting, and still is starting
-	ports   portState
-
-	// Numbers of lists: see host.lists.
-	arrived   uint64 // the first that had it at its sockets; 0 if its row had them before
-	confirmed uint64 // the last that had it
+	history
+	probe     probe
+	boots     int    // restarts that were seen
+	waking    bool   // its row went from asleep to starting, and still is starting
+	confirmed uint64 // number of the last list that had it: see host.lists
 
 	missing bool   // its source does not list it, and the guard holds it
 	kept    bool   // its source lists it with an error, so it stays as it was
@@ -46,6 +40,15 @@ type entry struct {
 	refusal  error     // of the node
 	lost     *loss     // nil unless it was taken over or destroyed
 	reserved time.Time // it was taken over, and stays until then without being listed
+}
+
+// history is what the daemon has seen of a machine's process. A machine that is only renamed keeps it.
+type history struct {
+	born    time.Time // when it was first listed; zero if it was adopted from a row
+	arrived uint64    // number of the first list that had it at its sockets; 0 if its row had them before
+	result  outcome   // of its own check, or else of its source's
+	healthy bool      // it has been healthy since its last start
+	ports   portState
 }
 
 // adoptedEntry returns the entry of a row that an earlier process has written.
@@ -111,7 +114,8 @@ func (e *entry) describe(m *Machine, at place, inherited *history) error {
 		e.arrived = e.source.number
 	}
 	if inherited != nil {
-		e.inherit(inherited)
+		e.history = *inherited // so that a new name costs no traffic
+		e.boots++              // a probe that runs has another result
 	}
 	e.described, e.given, e.at, e.plain = true, *m, at, plain
 	e.traits = traits

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
@@ -18,15 +17,6 @@ func processOf(m *Machine) process {
 	return process{m.App, m.Boot, fmt.Sprint(m.Addresses, m.Services), m.Check, m.State == Terminating}
 }
 
-// history is what the daemon has seen of a process. The fields are those of its entry.
-type history struct {
-	born    time.Time
-	arrived uint64
-	result  outcome
-	healthy bool
-	ports   portState
-}
-
 // processes has the history of the processes that the daemon checks.
 type processes map[process]*history
 
@@ -40,7 +30,7 @@ func (h *host) checkedProcesses(s *sourceState) processes {
 			continue
 		}
 		if p := processOf(&e.given); all[p] == nil || !all[p].healthy {
-			all[p] = &history{e.born, e.arrived, e.result, e.healthy, e.ports}
+			all[p] = new(e.history)
 		}
 	}
 	return all
@@ -53,14 +43,4 @@ func (all processes) inheritedBy(e *entry, m *Machine) *history {
 		return nil
 	}
 	return all[processOf(m)]
-}
-
-// inherit gives an entry the history of its process, so that a new name costs no traffic.
-func (e *entry) inherit(from *history) {
-	e.born = from.born
-	e.arrived = from.arrived
-	e.result = from.result
-	e.healthy = from.healthy
-	e.ports = from.ports
-	e.boots++ // a probe that runs has another result
 }
