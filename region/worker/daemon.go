@@ -134,7 +134,7 @@ func (d *Daemon) Changed() {
 // for health checks, or for the machines that Problems names. If ctx ends first, the error says
 // what is in the way.
 func (d *Daemon) Sync(ctx context.Context) error {
-	w := waiter{sync: d.syncs.Add(1), done: make(chan struct{}), gone: ctx.Done()}
+	w := waiter{sync: d.syncs.Add(1), done: make(chan struct{}), err: ctx.Err}
 	d.Changed()
 	if send(ctx, d.events, func(_ context.Context, l *loop) { l.waiters = append(l.waiters, w) }) {
 		select {

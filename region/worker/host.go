@@ -42,20 +42,20 @@ type host struct {
 // sourceState is what the daemon knows of a source.
 type sourceState struct {
 	Source
-	entries     int             // its number of entries
-	list        []Machine       // the last one
-	number      uint64          // of that list
-	disproved   map[string]bool // ids in that list whose machines have ended since
-	listed      bool            // there has been a list
-	sync        uint64          // calls of Sync before the list began
-	changed     bool            // the list has yet to be merged into the entries
-	interrupted bool            // the source has failed, or the daemon has started, since the last merge
-	err         error           // why it cannot be asked; nil if it can
-	keepsOld    bool            // a part that it cannot list has machines from before such an interruption
-	leftOut     []Problem       // of the last merge
-	ignored     []Problem       // likewise
-	reused      []string        // likewise: the ids of the machines with ReusedPort
-	notes       []note          // likewise
+	entries     int                    // its number of entries
+	list        []Machine              // the last one
+	number      uint64                 // of that list
+	disproved   map[string]bool        // ids in that list whose machines have ended since
+	listed      bool                   // there has been a list
+	sync        uint64                 // calls of Sync before the list began
+	changed     bool                   // the list has yet to be merged into the entries
+	interrupted bool                   // the source has failed, or the daemon has started, since the last merge
+	err         error                  // why it cannot be asked; nil if it can
+	keepsOld    bool                   // a part that it cannot list has machines from before such an interruption
+	leftOut     []Problem              // of the last merge
+	ignored     []Problem              // likewise
+	reused      []string               // likewise: the ids of the machines with ReusedPort
+	notes       []*regionv1.SourceNote // likewise
 }
 
 func newHost(sources []Source) *host {
@@ -119,7 +119,7 @@ func (h *host) isCompared() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(h.sources, func(s *sourceState) bool { return !s.listed && s.err == nil })
+	return len(h.awaited()) == 0
 }
 
 // isCurrent reports whether there is a shared source that answers, and the entries have all of a list

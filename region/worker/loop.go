@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -37,14 +38,14 @@ func send(ctx context.Context, events chan<- event, e event) bool {
 type waiter struct {
 	sync uint64 // its number
 	done chan struct{}
-	gone <-chan struct{} // closed if the caller no longer waits
+	err  func() error // of the caller's context
 }
 
 // loopStatus is what other goroutines may know of the loop.
 type loopStatus struct {
 	unready  error
 	problems []Problem
-	notes    []note
+	notes    []*regionv1.SourceNote
 	current  bool     // a shared source answers, and its list is written
 	awaited  []string // see Daemon.Awaited
 }
@@ -187,7 +188,17 @@ func (l *loop) beatIfDue(ctx context.Context) {
 // the time to fail. Otherwise its old list could replace a newer one during an outage of the source.
 func (l *loop) report(ctx context.Context) error {
 	s := l.status.Load()
-	return l.node.report(ctx, s.problems, s.notes, s.current && time.Since(l.thawed) > sourceTimeout)
+	request := &regionv1.ReportProblemsRequest{Notes: s.notes, SharedSourceCurrent: s.current && time.Since(l.thawed) > sourceTimeout}
+	for _, p := range s.problems {
+		request.Problems = append(request.Problems, &regionv1.Problem{
+			Kind: problemKinds[p.Kind], Source: p.Source, Detail: p.Detail,
+			Machines: p.Machines[:min(len(p.Machines), maxIDs)],
+		})
+	}
+	if _, err := l.node.ReportProblems(ctx, request); err != nil {
+		return fmt.Errorf("report problems: %w", err)
+	}
+	return nil
 }
 
 // drain handles the events that are waiting, so that they share one write.
@@ -296,7 +307,7 @@ func (l *loop) publishStatus() {
 	}
 	now.current = now.unready == nil && l.host.isCurrent() && (!l.host.hasBacklog() || l.status.Load().current)
 	was := l.status.Swap(now)
-	l.reported = l.reported && now.current == was.current && slices.Equal(now.notes, was.notes)
+	l.reported = l.reported && now.current == was.current && slices.EqualFunc(now.notes, was.notes, sameNote)
 	switch {
 	case now.unready == nil && was.unready != nil:
 		l.cfg.Logger.Info("connected to the node", "region", l.host.place.region, "node", l.host.place.worker)
@@ -308,14 +319,5 @@ func (l *loop) publishStatus() {
 		logProblems(l.cfg.Logger, was.problems, now.problems)
 	}
 	l.metrics.show(l.host)
-	l.waiters = slices.DeleteFunc(l.waiters, waiter.hasLeft)
-}
-
-func (w waiter) hasLeft() bool {
-	select {
-	case <-w.gone:
-		return true
-	default:
-		return false
-	}
+	l.waiters = slices.DeleteFunc(l.waiters, func(w waiter) bool { return w.err() != nil })
 }

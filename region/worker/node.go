@@ -160,14 +160,3 @@ func (n node) confirm(ctx context.Context) error {
 	}
 	return nil
 }
-
-// report tells the node the daemon's status.
-func (n node) report(ctx context.Context, problems []Problem, notes []note, current bool) error {
-	request := problemsProto(problems)
-	request.Notes = notesProto(notes)
-	request.SharedSourceCurrent = current
-	if _, err := n.ReportProblems(ctx, request); err != nil {
-		return fmt.Errorf("report problems: %w", err)
-	}
-	return nil
-}

@@ -11,19 +11,14 @@ import (
 // maxNotes limits the notes of each kind from one source.
 const maxNotes = 100
 
-// note is what a source says about an app. Unlike a Problem, it raises no alarm.
-type note struct {
-	kind      regionv1.SourceNoteKind
-	app, text string
-}
-
-// notesOf returns the notes in a list, at most one of each kind for an app.
-func notesOf(list []Machine) (notes []note) {
+// notesOf returns the notes in a list, at most one of each kind for an app. A note is what a source says
+// about an app. Unlike a Problem, it raises no alarm.
+func notesOf(list []Machine) (notes []*regionv1.SourceNote) {
 	apps := map[regionv1.SourceNoteKind][]string{}
 	add := func(kind regionv1.SourceNoteKind, app, text string) {
 		if len(apps[kind]) < maxNotes && !slices.Contains(apps[kind], app) {
 			apps[kind] = append(apps[kind], app)
-			notes = append(notes, note{kind, app, printable.Clip(text, maxDetail)})
+			notes = append(notes, &regionv1.SourceNote{Kind: kind, App: app, Text: printable.Clip(text, maxDetail)})
 		}
 	}
 	for i := range list {
@@ -38,7 +33,7 @@ func notesOf(list []Machine) (notes []note) {
 }
 
 // notes returns the notes of the sources that answer.
-func (h *host) notes() (all []note) {
+func (h *host) notes() (all []*regionv1.SourceNote) {
 	for _, s := range h.sources {
 		if s.err == nil {
 			all = append(all, s.notes...)
@@ -47,9 +42,6 @@ func (h *host) notes() (all []note) {
 	return all
 }
 
-func notesProto(notes []note) (out []*regionv1.SourceNote) {
-	for _, n := range notes {
-		out = append(out, &regionv1.SourceNote{Kind: n.kind, App: n.app, Text: n.text})
-	}
-	return out
+func sameNote(a, b *regionv1.SourceNote) bool {
+	return a.Kind == b.Kind && a.App == b.App && a.Text == b.Text
 }

@@ -113,17 +113,6 @@ func (h *host) problems() (out []Problem) {
 	return out[:min(len(out), maxProblems)]
 }
 
-func problemsProto(problems []Problem) *regionv1.ReportProblemsRequest {
-	out := &regionv1.ReportProblemsRequest{}
-	for _, p := range problems {
-		out.Problems = append(out.Problems, &regionv1.Problem{
-			Kind: problemKinds[p.Kind], Source: p.Source, Detail: p.Detail,
-			Machines: p.Machines[:min(len(p.Machines), maxIDs)],
-		})
-	}
-	return out
-}
-
 // logProblems logs the problems that are new or have another cause, and the sources that answer again.
 func logProblems(log *slog.Logger, was, now []Problem) {
 	for _, p := range now {
