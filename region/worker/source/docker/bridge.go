@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 // bridges are the subnets of the engine's bridge networks. The host's address in one of them, such
@@ -21,7 +23,7 @@ func (e engine) bridges(ctx context.Context, routed string) (bridges, error) {
 		Name, Driver string
 		IPAM         struct{ Config []struct{ Subnet string } } // Docker sometimes omits the gateway
 	}
-	if err := e.decode(ctx, "/networks", nil, &networks); err != nil && statusOf(err)/100 != 4 {
+	if err := e.decode(ctx, "/networks", nil, &networks); err != nil && agent.Status(err)/100 != 4 {
 		return nil, err
 	}
 	var all bridges

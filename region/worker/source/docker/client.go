@@ -15,6 +15,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 // The limits of the engine's answers.
@@ -55,22 +57,6 @@ func newClient(host string) (*client, error) {
 	return c, nil
 }
 
-// statusError is an answer other than 200.
-type statusError struct {
-	code int
-	text string
-}
-
-func (e *statusError) Error() string { return e.text }
-
-// statusOf returns the status of the answer that caused err, or 0.
-func statusOf(err error) int {
-	if refused, ok := errors.AsType[*statusError](err); ok {
-		return refused.code
-	}
-	return 0
-}
-
 // get follows no redirect. The caller closes the body.
 func (c *client) get(ctx context.Context, path string, query url.Values) (*http.Response, error) {
 	u := url.URL{Scheme: "http", Host: "docker", Path: path, RawQuery: query.Encode()}
@@ -90,7 +76,7 @@ func (c *client) get(ctx context.Context, path string, query url.Values) (*http.
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(&body) // the status says enough
 	why := cmp.Or(body.Message, http.StatusText(resp.StatusCode))
 	text := fmt.Sprintf("%s answered GET %s with status %d: %s", c.host, path, resp.StatusCode, why)
-	return nil, &statusError{resp.StatusCode, text}
+	return nil, &agent.StatusError{Code: resp.StatusCode, Text: text}
 }
 
 func (c *client) explain(err error) error {
@@ -156,7 +142,7 @@ func (e engine) inspect(ctx context.Context, id string) (c container, err error)
 	c.asked = time.Now()
 	c.podman = e.podman
 	err = e.decode(ctx, "/containers/"+id+"/json", nil, &c)
-	if statusOf(err) == http.StatusInternalServerError {
+	if agent.Status(err) == http.StatusInternalServerError {
 		// Podman answers so for a container that is removed during the request. Now it is 404.
 		err = e.decode(ctx, "/containers/"+id+"/json", nil, &c)
 	}

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"net/http"
 	"strings"
+
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 // release returns the image as the user has named it, and the start of its id, because a tag can move. It
@@ -29,7 +31,7 @@ func (e engine) imageLabels(ctx context.Context, c *container) (map[string]strin
 		Config struct{ Labels map[string]string }
 	}
 	err := e.decode(ctx, "/images/"+c.Image+"/json", nil, &image)
-	if statusOf(err) == http.StatusNotFound { // containerd's store forgets an image whose tag has moved
+	if agent.Status(err) == http.StatusNotFound { // containerd's store forgets an image whose tag has moved
 		err = e.decode(ctx, "/images/"+c.Config.Image+"/json", nil, &image)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 const (
@@ -112,7 +113,7 @@ func (s *source) apply(result inspection) {
 		e.member = memberOf(e.id, e.app(), c.Config.Labels, c.Created)
 		s.hasNewMember = s.hasNewMember || isNew && e.member.app != ""
 		e.imageLabels = c.imageLabels
-	case err != nil && statusOf(err) != http.StatusNotFound:
+	case err != nil && agent.Status(err) != http.StatusNotFound:
 		e.err, e.pause = err, min(max(2*e.pause, firstRetry), compareAfter)
 		e.retry = time.Now().Add(e.pause)
 		time.AfterFunc(e.pause, s.inbox.notify)

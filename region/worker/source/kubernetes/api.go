@@ -95,15 +95,15 @@ type event struct {
 	Object *object
 }
 
-// decodeEvent returns an event of the type ERROR as a [*statusError].
+// decodeEvent returns an event of the type ERROR as a refusal.
 func decodeEvent(line []byte) (event, error) {
 	var e event
 	err := json.Unmarshal(line, &e) // sets Type even if the object is a Status, which does not fit
 	switch e.Type {
 	case "ERROR":
-		var failure struct{ Object statusError }
+		var failure struct{ Object refusal }
 		if json.Unmarshal(line, &failure) == nil {
-			return event{}, &failure.Object
+			return event{}, failure.Object.explain("")
 		}
 	case "ADDED", "MODIFIED", "DELETED", "BOOKMARK":
 		if err == nil && e.Object != nil && e.Object.Metadata.ResourceVersion != "" {

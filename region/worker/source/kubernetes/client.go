@@ -126,16 +126,16 @@ func (c *client) get(ctx context.Context, at *cursor, query url.Values) (*http.R
 		if err != nil || response.StatusCode == http.StatusOK {
 			return response, err
 		}
-		refusal := &statusError{Message: http.StatusText(response.StatusCode), namespace: at.namespace}
-		_ = json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(refusal) // a proxy sends no JSON
+		refused := refusal{Message: http.StatusText(response.StatusCode)}
+		_ = json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(&refused) // a proxy sends no JSON
 		response.Body.Close()
-		refusal.Code = response.StatusCode
-		if retried || refusal.Code != http.StatusTooManyRequests {
-			return nil, refusal
+		refused.Code = response.StatusCode
+		if retried || refused.Code != http.StatusTooManyRequests {
+			return nil, refused.explain(at.namespace)
 		}
 		seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16)
 		if backoff.Wait(ctx, min(time.Duration(max(seconds, 1))*time.Second, maxRetryAfter)) != nil {
-			return nil, refusal
+			return nil, refused.explain(at.namespace)
 		}
 	}
 }

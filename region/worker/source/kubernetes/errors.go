@@ -12,51 +12,44 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 const checkServer = "check the API server with 'kubectl get --raw /readyz'"
 
-// statusError is a refusal by the API server.
-type statusError struct {
+// refusal is the body of an answer with which the API server refuses a request.
+type refusal struct {
 	Code    int
 	Message string
-
-	namespace string
 }
 
-// statusOf returns the code of the [*statusError] in err, or 0 if there is none.
-func statusOf(err error) int {
-	if status, ok := errors.AsType[*statusError](err); ok {
-		return status.Code
-	}
-	return 0
-}
-
-func (e *statusError) Error() string {
+// explain returns the refusal as an [*agent.StatusError]. namespace is that of the request, or empty.
+func (r refusal) explain(namespace string) error {
 	remedy := checkServer
 	switch {
-	case e.Code == http.StatusForbidden && e.namespace != "":
-		return e.forbidden()
-	case e.Code == http.StatusUnauthorized:
+	case r.Code == http.StatusForbidden && namespace != "":
+		return &agent.StatusError{Code: r.Code, Text: r.forbidden(namespace)}
+	case r.Code == http.StatusUnauthorized:
 		remedy = "restart the pod, or put a valid token into the file that the key 'kubernetes.token_file' names"
-	case e.Code < http.StatusBadRequest || e.Code == http.StatusNotFound:
+	case r.Code < http.StatusBadRequest || r.Code == http.StatusNotFound:
 		remedy = "check that the key 'kubernetes.server' names an API server of Kubernetes 1.22 or later"
 	}
-	return fmt.Sprintf("the Kubernetes API server answers HTTP %d (%s): %s", e.Code, printable.Clip(e.Message, 200), remedy)
+	text := fmt.Sprintf("the Kubernetes API server answers HTTP %d (%s): %s", r.Code, printable.Clip(r.Message, 200), remedy)
+	return &agent.StatusError{Code: r.Code, Text: text}
 }
 
 // refusedAccount finds NAMESPACE:NAME in the message of a refusal by RBAC.
 var refusedAccount = regexp.MustCompile(`User "system:serviceaccount:([a-z0-9-]+:[a-z0-9.-]+)"`)
 
 // forbidden describes a refusal by RBAC, which a namespace that does not exist gets too.
-func (e *statusError) forbidden() string {
+func (r refusal) forbidden(namespace string) string {
 	subject := "--user=USER"
-	if m := refusedAccount.FindStringSubmatch(e.Message); m != nil {
+	if m := refusedAccount.FindStringSubmatch(r.Message); m != nil {
 		subject = "--serviceaccount=" + m[1]
 	}
 	return fmt.Sprintf("namespace %[1]s does not exist, or RBAC forbids reading it: remove it from 'kubernetes.namespaces', or run "+
 		"'kubectl -n %[1]s create role firebreak-source --verb=list,watch --resource=services,endpointslices' and "+
-		"'kubectl -n %[1]s create rolebinding firebreak-source --role=firebreak-source %[2]s'", e.namespace, subject)
+		"'kubectl -n %[1]s create rolebinding firebreak-source --role=firebreak-source %[2]s'", namespace, subject)
 }
 
 // explain returns the error for a request that got no complete answer. It leaves out the local port and

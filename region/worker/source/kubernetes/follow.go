@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 const (
@@ -47,14 +48,14 @@ func (f follower) run(ctx context.Context) error {
 		began := time.Now()
 		err := f.listAndWatch(ctx)
 		switch {
-		case statusOf(err) == http.StatusForbidden:
+		case agent.Status(err) == http.StatusForbidden:
 			f.view.replace(f.namespace, &namespace{forbidden: err})
 			if err := backoff.Wait(ctx, forbiddenPause); err != nil {
 				return err
 			}
 		case errors.Is(err, errListIsOld):
 			ends = 0
-		case statusOf(err) != http.StatusGone || ends.tooMany(began):
+		case agent.Status(err) != http.StatusGone || ends.tooMany(began):
 			return err
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 const (
@@ -143,7 +145,7 @@ func TestAForbiddenNamespaceHoldsUpNoOther(t *testing.T) {
 
 			f.inject(answer(always, "", http.StatusForbidden, ""))
 			time.Sleep(time.Minute)
-			if _, err := f.source.List(f.Context()); statusOf(err) != http.StatusForbidden {
+			if _, err := f.source.List(f.Context()); agent.Status(err) != http.StatusForbidden {
 				f.Errorf("with all namespaces forbidden: got %v", err)
 			}
 		})

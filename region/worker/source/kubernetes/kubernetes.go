@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 // serviceAccount is the directory in which a pod finds its credentials.
@@ -76,7 +77,7 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	v := newView(s.cfg.Namespaces, func() {})
 	err := s.eachNamespace(ctx, func(ctx context.Context, c *client, name string) error {
 		objects, _, err := c.listNamespace(ctx, name)
-		if err != nil && statusOf(err) != http.StatusForbidden {
+		if err != nil && agent.Status(err) != http.StatusForbidden {
 			return err
 		}
 		v.replace(name, &namespace{objects: objects, forbidden: err})

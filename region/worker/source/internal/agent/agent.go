@@ -3,6 +3,8 @@
 // It reads the token file for each request and the TLS files for each connection, so renewed
 // files need no restart. Its errors name the remedy, and their text stays the same while the
 // cause does.
+//
+// The other sources that speak HTTP share its [StatusError], and its readers of credentials.
 package agent
 
 import (

@@ -21,10 +21,10 @@ var ErrTimeout = errors.New("the request timed out")
 // StatusError is an answer with another status than 200.
 type StatusError struct {
 	Code int
-	text string
+	Text string
 }
 
-func (e *StatusError) Error() string { return e.text }
+func (e *StatusError) Error() string { return e.Text }
 
 // Status returns the code of the [*StatusError] in err, or 0 if there is none.
 func Status(err error) int {
