@@ -86,27 +86,23 @@ type snapshot struct {
 
 // has reports whether s has every service and check of o.
 func (s snapshot) has(o snapshot) bool {
-	return hasKeys(s.services, o.services) && hasKeys(s.checks, o.checks)
+	return countMissing(s.services, o.services) == 0 && countMissing(s.checks, o.checks) == 0
 }
 
 // lacksMany reports whether s lacks several services of o, or its only one.
 func (s snapshot) lacksMany(o snapshot) bool {
-	lacking := 0
-	for id := range o.services {
-		if _, ok := s.services[id]; !ok {
-			lacking++
-		}
-	}
+	lacking := countMissing(s.services, o.services)
 	return lacking > 1 || lacking == 1 && len(o.services) == 1
 }
 
-func hasKeys[V any](m, of map[string]V) bool {
+// countMissing returns how many keys of the second map the first lacks.
+func countMissing[V any](m, of map[string]V) (n int) {
 	for key := range of {
 		if _, ok := m[key]; !ok {
-			return false
+			n++
 		}
 	}
-	return true
+	return n
 }
 
 // self fails with 403 if ACLs are on and the token is missing. The lists would just be empty.
