@@ -65,7 +65,7 @@ const pairsPerSecond = 10_000
 // fleet asks all the time while a region is silent, so the counts of a large directory are up to
 // a few minutes old. The result must not be modified.
 func (c *Copy) ExclusiveApps() map[string]int {
-	now := c.now()
+	now := c.cfg.Now()
 	if last := c.exclusive.Load(); last != nil && now.Since(last.at) < last.validFor {
 		return last.byRegion
 	}

@@ -44,14 +44,11 @@ type Config struct {
 
 // Copy is the router's copy of the global directory. Safe for concurrent use.
 type Copy struct {
-	// Set by New, then constant.
-	fleet      string
-	now        func() instant.Instant
-	onAppMoved func(region fleet.Region, app fleet.App, there bool)
-	onRemoval  func(region fleet.Region, number int64)
+	cfg Config
 
 	regions   atomic.Pointer[map[fleet.Region]*lockedRegion] // replaced as a whole, never modified
 	exclusive atomic.Pointer[exclusiveCounts]                // the last result of ExclusiveApps; nil before the first
+	dirty     atomic.Bool                                    // changed since it was last written to the file
 
 	mu           sync.Mutex      // guards the fields below; held only briefly
 	answeredAt   instant.Instant // when a global node last answered
@@ -59,7 +56,6 @@ type Copy struct {
 	answeredHere bool            // a global node answered this process
 	followed     string
 	snapshot     *snapshotSource // in progress, or nil
-	dirty        bool            // changed since it was last written to the file
 }
 
 type snapshotSource struct {
@@ -69,7 +65,7 @@ type snapshotSource struct {
 
 // New returns an empty copy.
 func New(cfg Config) *Copy {
-	c := &Copy{fleet: cfg.Fleet, now: cfg.Now, onAppMoved: cfg.OnAppMoved, onRemoval: cfg.OnRemoval}
+	c := &Copy{cfg: cfg}
 	c.regions.Store(&map[fleet.Region]*lockedRegion{})
 	return c
 }
@@ -82,7 +78,7 @@ func (c *Copy) load(f directory.File) {
 	}
 	c.regions.Store(&m)
 	if f.Heard != 0 {
-		c.answeredAt, c.everAnswered = directory.FromFile(f.Heard, c.now()), true
+		c.answeredAt, c.everAnswered = directory.FromFile(f.Heard, c.cfg.Now()), true
 	}
 }
 
@@ -132,7 +128,7 @@ func (c *Copy) getOrAdd(name fleet.Region) *lockedRegion {
 	if h, ok := c.get(name); ok {
 		return h
 	}
-	h := &lockedRegion{region: directory.NewRegion(c.fleet, name, c.now())}
+	h := &lockedRegion{region: directory.NewRegion(c.cfg.Fleet, name, c.cfg.Now())}
 	if c.snapshot != nil {
 		h.region.BeginSnapshot(c.snapshot.source, c.snapshot.replace)
 	}
@@ -146,7 +142,7 @@ func (c *Copy) getOrAdd(name fleet.Region) *lockedRegion {
 // snapshot replaces the copy, because the copy is too old to be merged.
 func (c *Copy) beginSnapshot(source string) (replace bool) {
 	c.mu.Lock()
-	replace = c.everAnswered && c.now().Since(c.answeredAt) > directory.MaxAge
+	replace = c.everAnswered && c.cfg.Now().Since(c.answeredAt) > directory.MaxAge
 	c.snapshot = &snapshotSource{source, replace}
 	c.mu.Unlock()
 	c.each(func(r *directory.Region) { r.BeginSnapshot(source, replace) })
@@ -155,8 +151,8 @@ func (c *Copy) beginSnapshot(source string) (replace bool) {
 
 // merge merges an entry and reports whether that changed the copy.
 func (c *Copy) merge(e directory.Entry) bool {
-	if number, ok := e.Removal(); ok && c.onRemoval != nil {
-		c.onRemoval(e.Region, number)
+	if number, ok := e.Removal(); ok && c.cfg.OnRemoval != nil {
+		c.cfg.OnRemoval(e.Region, number)
 	}
 	if _, ok := c.get(e.Region); !ok && e.Removed {
 		return false
@@ -165,17 +161,17 @@ func (c *Copy) merge(e directory.Entry) bool {
 	var was, is appreport.Class
 	c.getOrAdd(e.Region).with(func(r *directory.Region) {
 		was = r.Class(e)
-		changed, removed = r.Merge(e, c.now()), r.Removed()
+		changed, removed = r.Merge(e, c.cfg.Now()), r.Removed()
 		is = r.Class(e)
 	})
-	if c.onAppMoved != nil && (was == 0) != (is == 0) && !c.inSnapshot() {
-		c.onAppMoved(e.Region, e.Presence.App, is > 0)
+	if c.cfg.OnAppMoved != nil && (was == 0) != (is == 0) && !c.inSnapshot() {
+		c.cfg.OnAppMoved(e.Region, e.Presence.App, is > 0)
 	}
 	if removed {
 		c.removeRegion(e.Region)
 	}
 	if changed {
-		c.markDirty()
+		c.dirty.Store(true)
 	}
 	return changed
 }
@@ -186,12 +182,12 @@ func (c *Copy) endSnapshot() (changed []fleet.Region) {
 	c.snapshot = nil
 	c.mu.Unlock()
 	c.each(func(r *directory.Region) {
-		if r.EndSnapshot(c.now()) {
+		if r.EndSnapshot(c.cfg.Now()) {
 			changed = append(changed, r.Name())
 		}
 	})
 	if len(changed) > 0 {
-		c.markDirty()
+		c.dirty.Store(true)
 	}
 	return changed
 }
@@ -216,9 +212,9 @@ func (c *Copy) removeRegion(name fleet.Region) {
 // Confirmations of unknown regions are ignored.
 func (c *Copy) confirm(conf directory.Confirmation) bool {
 	changed := false
-	c.with(conf.Region, func(r *directory.Region) { changed = r.Confirm(conf, c.now()) })
+	c.with(conf.Region, func(r *directory.Region) { changed = r.Confirm(conf, c.cfg.Now()) })
 	if changed {
-		c.markDirty()
+		c.dirty.Store(true)
 	}
 	return changed
 }
@@ -237,12 +233,6 @@ func (c *Copy) unfollow() {
 	c.followed, c.snapshot = "", nil
 }
 
-func (c *Copy) markDirty() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.dirty = true
-}
-
 // Age returns the time since a global node last answered, negative for never: here counts
 // answers to this process only, ever also those recorded in the last-good file.
 func (c *Copy) Age() (here, ever time.Duration) {
@@ -250,7 +240,7 @@ func (c *Copy) Age() (here, ever time.Duration) {
 	defer c.mu.Unlock()
 	here, ever = -1, -1
 	if c.everAnswered {
-		ever = c.now().Since(c.answeredAt)
+		ever = c.cfg.Now().Since(c.answeredAt)
 	}
 	if c.answeredHere {
 		here = ever
@@ -286,8 +276,8 @@ func (c *Copy) AppStatus(name fleet.Region, app fleet.App) (directory.AppStatus,
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	st := h.region.AppStatus(app, c.now())
-	st.Draining = st.Draining || h.vacant && !h.region.AppStatus("", c.now()).Part.State.Covered()
+	st := h.region.AppStatus(app, c.cfg.Now())
+	st.Draining = st.Draining || h.vacant && !h.region.AppStatus("", c.cfg.Now()).Part.State.Covered()
 	return st, true
 }
 
@@ -307,37 +297,15 @@ func (c *Copy) SetVacant(name fleet.Region, vacant bool) {
 
 // Record returns the region's report about itself, and its number of apps.
 func (c *Copy) Record(name fleet.Region) (rec appreport.Region, apps int) {
-	h, ok := c.get(name)
-	if !ok {
-		return appreport.Region{Name: name}, 0
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.region.Record(), h.region.AppCount()
+	rec.Name = name
+	c.with(name, func(r *directory.Region) { rec, apps = r.Record(), r.AppCount() })
+	return rec, apps
 }
 
 // Removal returns directory.Region.Removal of a region.
 func (c *Copy) Removal(name fleet.Region) (number int64, ok bool) {
 	c.with(name, func(r *directory.Region) { number, ok = r.Removal() })
 	return number, ok
-}
-
-// unlistedRegions returns the regions that the followed global node does not know, with
-// their generations.
-func (c *Copy) unlistedRegions() map[fleet.Region]appreport.Generation {
-	out := map[fleet.Region]appreport.Generation{}
-	c.each(func(r *directory.Region) {
-		if r.Unlisted() {
-			out[r.Name()] = r.Generation()
-		}
-	})
-	return out
-}
-
-// brakedApps returns the number of a region's apps whose withdrawal the brake holds.
-func (c *Copy) brakedApps(name fleet.Region) (n int) {
-	c.with(name, func(r *directory.Region) { n = r.BrakedApps() })
-	return n
 }
 
 // EachApp calls fn for each app of each region, in the order of regions.
@@ -361,11 +329,6 @@ func (c *Copy) missingApps() int {
 	return n
 }
 
-// trim drops rows and history that are no longer needed.
-func (c *Copy) trim() {
-	c.each(func(r *directory.Region) { r.Trim(c.now()) })
-}
-
 // ForHub returns the copy as the hub needs it.
 func (c *Copy) ForHub() hub.Directory { return hubDirectory{c} }
 
@@ -375,14 +338,9 @@ type hubDirectory struct{ copy *Copy }
 func (d hubDirectory) Regions() []fleet.Region              { return d.copy.Names() }
 func (d hubDirectory) Apps(region fleet.Region) []fleet.App { return d.copy.Apps(region) }
 
-func (d hubDirectory) AppStatus(region fleet.Region, app fleet.App) (directory.AppStatus, bool) {
-	h, ok := d.copy.get(region)
-	if !ok {
-		return directory.AppStatus{}, false
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.region.WatchStatus(app, d.copy.now()), true
+func (d hubDirectory) AppStatus(region fleet.Region, app fleet.App) (status directory.AppStatus, ok bool) {
+	d.copy.with(region, func(r *directory.Region) { status, ok = r.WatchStatus(app, d.copy.cfg.Now()), true })
+	return status, ok
 }
 
 func (d hubDirectory) AppCount(region fleet.Region) int {

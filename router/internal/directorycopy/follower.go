@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -129,33 +129,26 @@ func (f *Follower) follow(ctx context.Context, target string) (complete bool, er
 		return false, fmt.Errorf("watch directory: %w", err)
 	}
 	s := &globalSession{Follower: f, target: target}
-	g, gctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.send(gctx, stream) })
-	g.Go(func() error {
-		quiet := time.AfterFunc(globalTimeout, func() { cancel(fmt.Errorf("no answer for %v", globalTimeout)) })
-		defer quiet.Stop()
-		for {
-			resp, err := stream.Recv()
-			if err != nil {
-				cancel(err) // ends the sender too
-				return err
-			}
-			f.cfg.Loop.Mark()
-			answered, err := s.handleSafely(resp)
-			if err != nil {
-				cancel(err)
-				return err
-			}
-			if answered || !s.synced { // a long snapshot may delay the answers to tokens
-				quiet.Reset(globalTimeout)
-			}
+	var sending sync.WaitGroup
+	sending.Go(func() { s.send(ctx, stream) })
+	defer sending.Wait()
+	defer cancel(nil) // ends the sender
+	quiet := time.AfterFunc(globalTimeout, func() { cancel(fmt.Errorf("no answer for %v", globalTimeout)) })
+	defer quiet.Stop()
+	for {
+		resp, err := stream.Recv()
+		if err != nil {
+			return s.synced, cmp.Or(context.Cause(ctx), err)
 		}
-	})
-	err = g.Wait()
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
-		err = cause
+		f.cfg.Loop.Mark()
+		answered, err := s.handleSafely(resp)
+		if err != nil {
+			return s.synced, err
+		}
+		if answered || !s.synced { // a long snapshot may delay the answers to tokens
+			quiet.Reset(globalTimeout)
+		}
 	}
-	return s.synced, err
 }
 
 // globalSession is one stream from a global node.
@@ -171,23 +164,23 @@ type globalSession struct {
 
 // send sends the router's name and address, and then a token every 2 s. A token is the time of its
 // sending, in nanoseconds of this process's monotonic clock.
-func (s *globalSession) send(ctx context.Context, stream grpc.BidiStreamingClient[globalv1.WatchRequest, globalv1.WatchResponse]) error {
+func (s *globalSession) send(ctx context.Context, stream grpc.BidiStreamingClient[globalv1.WatchRequest, globalv1.WatchResponse]) {
 	first := true
 	t := time.NewTicker(tokenEvery)
 	defer t.Stop()
 	for {
-		req := &globalv1.WatchRequest{Token: uint64(s.cfg.Copy.now().Mono), LatestOrder: s.cfg.Copy.LatestOrder(s.cfg.EdgeReports())}
+		req := &globalv1.WatchRequest{Token: uint64(s.cfg.Copy.cfg.Now().Mono), LatestOrder: s.cfg.Copy.LatestOrder(s.cfg.EdgeReports())}
 		if first {
 			req.Router, req.Address, req.Packed, first = s.cfg.Router, s.cfg.Address(), true, false
 			req.StartedUnixMs = s.started.UnixMilli()
 		}
-		if err := stream.Send(req); err != nil {
-			return fmt.Errorf("send token: %w", err)
+		if stream.Send(req) != nil {
+			return // Recv returns the reason
 		}
 		s.cfg.Loop.Mark()
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return
 		case <-t.C:
 		}
 	}
@@ -228,7 +221,7 @@ func (s *globalSession) handle(resp *globalv1.WatchResponse) (answered bool, err
 		if s.source == "" {
 			return false, errors.New("received the end of a snapshot without its beginning")
 		}
-		s.synced, s.syncedAt = true, s.cfg.Copy.now()
+		s.synced, s.syncedAt = true, s.cfg.Copy.cfg.Now()
 		for _, region := range s.cfg.Copy.endSnapshot() {
 			s.cfg.OnChange(region, "")
 		}
@@ -239,8 +232,8 @@ func (s *globalSession) handle(resp *globalv1.WatchResponse) (answered bool, err
 }
 
 func (s *globalSession) begin(snap *globalv1.DirectorySnapshot) error {
-	if snap.GetFleet() != s.cfg.Copy.fleet {
-		return fmt.Errorf("global node %q belongs to fleet %q, not %q", snap.GetNode(), snap.GetFleet(), s.cfg.Copy.fleet)
+	if snap.GetFleet() != s.cfg.Copy.cfg.Fleet {
+		return fmt.Errorf("global node %q belongs to fleet %q, not %q", snap.GetNode(), snap.GetFleet(), s.cfg.Copy.cfg.Fleet)
 	}
 	if err := fleet.Worker(snap.GetNode()).Check(); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
@@ -254,7 +247,7 @@ func (s *globalSession) begin(snap *globalv1.DirectorySnapshot) error {
 }
 
 func (s *globalSession) handleEntry(e *globalv1.DirectoryEntry) {
-	entry, err := directory.FromEntry(e)
+	entry, err := decodeEntry(e)
 	if err != nil {
 		s.cfg.Metrics.BadEntries.Inc()
 		s.cfg.Logger.Debug("dropped an invalid directory entry", "peer", s.source, "err", err)
@@ -274,13 +267,13 @@ func (s *globalSession) handleEntry(e *globalv1.DirectoryEntry) {
 // handleConfirmations processes the answer to a token. The confirmations' age counts from
 // the sending of the token, so it includes the time in sockets and queues.
 func (s *globalSession) handleConfirmations(c *globalv1.Confirmations) (bool, error) {
-	now := s.cfg.Copy.now()
+	now := s.cfg.Copy.cfg.Now()
 	sent := now.Add(-(now.Mono - time.Duration(c.GetToken())))
 	if c.GetToken() == 0 || sent.Mono > now.Mono || now.Mono-sent.Mono > time.Hour {
 		return false, nil // not a token of this process
 	}
 	for _, conf := range c.GetConfirmations() {
-		got, err := directory.FromConfirmation(conf, sent)
+		got, err := decodeConfirmation(conf, sent)
 		if err != nil {
 			s.cfg.Metrics.BadEntries.Inc()
 			s.cfg.Logger.Debug("dropped an invalid confirmation of a region's directory entries", "peer", s.source, "err", err)

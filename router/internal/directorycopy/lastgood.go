@@ -51,10 +51,10 @@ func readLastGood(path, fleetName string, now instant.Instant, log *slog.Logger)
 // OpenFile reads the last-good file into the copy, and returns the file's saver, which also trims
 // the copy. Call it before any other method.
 func (c *Copy) OpenFile(file statefile.File, log *slog.Logger) *statefile.Saver {
-	c.load(readLastGood(file.Path, c.fleet, c.now(), log))
+	c.load(readLastGood(file.Path, c.cfg.Fleet, c.cfg.Now(), log))
 	content := func(due bool) func(io.WriterAt) (int64, error) {
-		c.trim()
-		if !c.clearDirty() && !due {
+		c.each(func(r *directory.Region) { r.Trim(c.cfg.Now()) })
+		if !c.dirty.Swap(false) && !due {
 			return nil
 		}
 		return c.fileWriter()
@@ -62,19 +62,11 @@ func (c *Copy) OpenFile(file statefile.File, log *slog.Logger) *statefile.Saver 
 	return &statefile.Saver{File: file, Large: content, Every: saveEvery, MaxAge: saveAtLeastEvery}
 }
 
-func (c *Copy) clearDirty() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	was := c.dirty
-	c.dirty = false
-	return was
-}
-
 // fileWriter returns a function that writes the last-good file. It returns nil until a global
 // node has answered this process: until then the file on disk is better.
 func (c *Copy) fileWriter() func(io.WriterAt) (int64, error) {
 	c.mu.Lock()
-	f := directory.File{Fleet: c.fleet, Written: c.now().UnixNano, Heard: c.answeredAt.UnixNano}
+	f := directory.File{Fleet: c.cfg.Fleet, Written: c.cfg.Now().UnixNano, Heard: c.answeredAt.UnixNano}
 	answered := c.answeredHere
 	c.mu.Unlock()
 	if !answered {

@@ -13,7 +13,7 @@ import (
 func (c *Copy) LatestOrder(edges []*routerv1.EdgeReport) (version int64) {
 	later := laterOrders(edges)
 	c.each(func(r *directory.Region) {
-		own, _ := r.Orders(c.now())
+		own, _ := r.Orders(c.cfg.Now())
 		version = max(version, own.Latest(), later[string(r.Name())].Latest())
 	})
 	return version
@@ -25,7 +25,7 @@ func (c *Copy) OrderAlarms(edges []*routerv1.EdgeReport) (alarms alarm.Findings)
 	later := laterOrders(edges)
 	c.each(func(r *directory.Region) {
 		region := string(r.Name())
-		own, offered := r.Orders(c.now())
+		own, offered := r.Orders(c.cfg.Now())
 		latest := later[region].Merge(own)
 		if o := latest.Drain; o.Overrules(own.Drain) || o.Overrules(offered.Drain) {
 			verb := "undrain"

@@ -2,8 +2,6 @@ package directorycopy
 
 import (
 	"errors"
-	"maps"
-	"slices"
 	"strconv"
 	"time"
 
@@ -12,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // NoRegion is the message of ErrNoRegion.
@@ -41,7 +40,7 @@ func (c *Copy) RegionInfos() []*routerv1.RegionInfo {
 		info.Locality = rec.Locality
 		info.Apps = uint64(apps)
 		info.Coverage = st.Part.Proto()
-		info.Held = uint64(c.brakedApps(name))
+		c.with(name, func(r *directory.Region) { info.Held = uint64(r.BrakedApps()) })
 		for _, g := range rec.Gateways {
 			info.Gateways = append(info.Gateways, g.Address)
 		}
@@ -53,11 +52,12 @@ func (c *Copy) RegionInfos() []*routerv1.RegionInfo {
 // Alarms returns alarms about regions and apps that this router knows but the
 // global node it follows does not.
 func (c *Copy) Alarms() (alarms alarm.Findings) {
-	unlisted := c.unlistedRegions()
-	for _, region := range slices.Sorted(maps.Keys(unlisted)) {
-		alarms.Raise(alarm.GlobalLacksRegion, alarm.Args{"region": string(region), "generation": unlisted[region].String()})
-	}
-	if n := c.missingApps(); n > 0 && len(unlisted) == 0 {
+	c.each(func(r *directory.Region) {
+		if r.Unlisted() {
+			alarms.Raise(alarm.GlobalLacksRegion, alarm.Args{"region": string(r.Name()), "generation": r.Generation().String()})
+		}
+	})
+	if n := c.missingApps(); n > 0 && len(alarms) == 0 {
 		alarms.Raise(alarm.GlobalLacksApps, alarm.Args{"count": strconv.Itoa(n)})
 	}
 	return alarms
