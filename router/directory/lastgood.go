@@ -67,12 +67,6 @@ func confirmedWall(r *Region) int64 {
 	return r.confirmedAt.UnixNano
 }
 
-// section is one region's part of a file.
-type section struct {
-	Region fleet.Region
-	Data   []byte
-}
-
 // WriteFile writes a last-good file with a section for each of the regions, and returns its size.
 // It keeps one section in memory at a time, so it writes the header last.
 func WriteFile(w io.WriterAt, f File, regions []fleet.Region, appendSection func([]byte, fleet.Region) []byte) (size int64, err error) {
@@ -81,7 +75,7 @@ func WriteFile(w io.WriterAt, f File, regions []fleet.Region, appendSection func
 	var data []byte
 	for i, name := range regions {
 		data = appendSection(data[:0], name)
-		lengths[i], sums[i] = len(data), sectionSum(section{name, data})
+		lengths[i], sums[i] = len(data), sectionSum(name, data)
 		if _, err := w.WriteAt(data, size); err != nil {
 			return 0, err
 		}
@@ -114,10 +108,10 @@ func header(f File, regions []fleet.Region, lengths []int, sums []uint64) []byte
 }
 
 // sectionSum includes the name, so that swapped sections are detected.
-func sectionSum(s section) uint64 {
+func sectionSum(name fleet.Region, section []byte) uint64 {
 	h := xxh3.New()
-	_, _ = h.WriteString(string(s.Region) + "\x00")
-	_, _ = h.Write(s.Data)
+	_, _ = h.WriteString(string(name) + "\x00")
+	_, _ = h.Write(section)
 	return h.Sum64()
 }
 
@@ -154,14 +148,14 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 		if h.Err != nil {
 			return File{}, nil, fmt.Errorf("%w: bad header", ErrFile)
 		}
-		s := section{name, d.Bytes(size)}
+		section := d.Bytes(size)
 		switch {
 		case d.Err != nil:
 			refused = append(refused, fmt.Errorf("region %q: its section is truncated", name))
-		case sectionSum(s) != sum:
+		case sectionSum(name, section) != sum:
 			refused = append(refused, fmt.Errorf("region %q: its section does not match its checksum", name))
 		default:
-			r, err := readRegion(s, fleetName, now)
+			r, err := readRegion(name, section, fleetName, now)
 			if err != nil {
 				refused = append(refused, fmt.Errorf("region %q: %w", name, err))
 				continue
@@ -183,18 +177,18 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 	return f, refused, nil
 }
 
-func readRegion(s section, fleetName string, now instant.Instant) (*Region, error) {
-	if err := s.Region.Check(); err != nil {
+func readRegion(name fleet.Region, section []byte, fleetName string, now instant.Instant) (*Region, error) {
+	if err := name.Check(); err != nil {
 		return nil, err
 	}
-	r := NewRegion(fleetName, s.Region, now)
-	d := decoder{varint.Reader{Rest: s.Data}}
+	r := NewRegion(fleetName, name, now)
+	d := decoder{varint.Reader{Rest: section}}
 	r.generation = d.generation()
 	r.generationRank = d.String()
 	listed, _ := parseListRank(r.generationRank)
 	r.settings.drainNumber = listed.drain // the header may lack it
 	r.recordRank = d.String()
-	r.record = d.record(s.Region)
+	r.record = d.record(name)
 	if wall := d.Varint(); wall != 0 {
 		r.confirmedAt, r.everConfirmed = FromFile(wall, now), true
 	}
