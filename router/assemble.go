@@ -168,7 +168,7 @@ func (r *Router) newService() *grpcservice.Service {
 	cfg := r.cfg
 	routes := routetable.NewReader(routetable.Config{
 		Fleet: cfg.Fleet, Node: cfg.Node, Network: cfg.Network, Identity: cfg.Identity,
-		Directory: r.directory, Decisions: &r.decisions, Snapshots: r.monitor,
+		Directory: r.directory, Decisions: &r.decisions, Monitor: r.monitor,
 		EdgeReports: r.clients.Reports, GetRoutes: r.clients.GetRoutes, Query: r.queries.Query,
 	})
 	return grpcservice.NewService(grpcservice.Config{

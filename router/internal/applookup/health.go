@@ -80,14 +80,9 @@ func (f *Finder) ListAppHealth(_ *routerv1.ListAppHealthRequest, stream routerv1
 
 // countApps asks all regions, in parallel.
 func (f *Finder) countApps(ctx context.Context) (_ *applist.List, reuse time.Duration) {
-	regions := f.cfg.Directory.Counted()
-	answers := make([]regionclient.Answer, len(regions))
-	var all sync.WaitGroup
-	for i, name := range regions {
-		c := f.cfg.Regions.Client(name)
-		all.Go(func() { answers[i] = c.CountMachines(ctx) })
-	}
-	all.Wait()
+	answers := regionclient.AskAll(f.cfg.Directory.Counted(), func(name fleet.Region) regionclient.Answer {
+		return f.cfg.Regions.Client(name).CountMachines(ctx)
+	})
 	list := &applist.List{}
 	parts := map[string][]applist.Part{}
 	for _, a := range answers {

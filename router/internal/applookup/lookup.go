@@ -16,7 +16,6 @@ import (
 	"math/bits"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -132,7 +131,9 @@ func (f *Finder) answer(statuses []directory.AppStatus, machines map[fleet.Regio
 	}
 	here, _ := f.cfg.Directory.Age()
 	resp.DirectoryAgeMs = directorycopy.AgeMS(here)
-	f.sortByLocality(resp.Regions)
+	slices.SortFunc(resp.Regions, func(a, b *routerv1.Found) int {
+		return cmp.Or(cmp.Compare(f.rank(a), f.rank(b)), cmp.Compare(a.GetRegion(), b.GetRegion()))
+	})
 	f.cfg.Lookups.WithLabelValues(strconv.FormatBool(resp.Complete)).Inc()
 	return resp
 }
@@ -183,13 +184,9 @@ func (f *Finder) askUnproven(ctx context.Context, app fleet.App, regions []fleet
 	hurried := limited && time.Until(at) < lookupTime
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
-	out := make([]plan.LookupAnswer, len(regions))
-	var wg sync.WaitGroup
-	for i, region := range regions {
-		wg.Go(func() { out[i] = f.askOneUnproven(ctx, app, region, listed, hurried) })
-	}
-	wg.Wait()
-	return out
+	return regionclient.AskAll(regions, func(region fleet.Region) plan.LookupAnswer {
+		return f.askOneUnproven(ctx, app, region, listed, hurried)
+	})
 }
 
 func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet.Region, listed, hurried bool) plan.LookupAnswer {
@@ -229,24 +226,13 @@ func holdsForOthers(got regionclient.Answer, hurried bool) bool {
 	return !got.Skipped && got.Code != codes.Canceled && (!hurried || got.Part.State != coverage.Timeout)
 }
 
-// sortByLocality sorts the regions of the router's own locality first and draining regions
-// last.
-func (f *Finder) sortByLocality(found []*routerv1.Found) {
-	slices.SortFunc(found, func(a, b *routerv1.Found) int {
-		return cmp.Or(cmp.Compare(drainingLast(a), drainingLast(b)), cmp.Compare(f.distance(a.GetLocality()), f.distance(b.GetLocality())), cmp.Compare(a.GetRegion(), b.GetRegion()))
-	})
-}
-
-func drainingLast(f *routerv1.Found) int {
-	if f.GetDraining() {
-		return 1
+// rank is lowest for the regions of the router's own locality, and highest for draining regions.
+func (f *Finder) rank(found *routerv1.Found) (rank int) {
+	if f.cfg.Locality == "" || found.GetLocality() != f.cfg.Locality {
+		rank++
 	}
-	return 0
-}
-
-func (f *Finder) distance(locality string) int {
-	if f.cfg.Locality != "" && locality == f.cfg.Locality {
-		return 0
+	if found.GetDraining() {
+		rank += 2
 	}
-	return 1
+	return rank
 }

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -133,14 +132,10 @@ func (v webRouter) machineClaims(ctx context.Context, regions []fleet.Region, as
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimsTimeout)
 	defer cancel()
-	answers := make([]regionclient.Answer, len(regions))
-	var all sync.WaitGroup
-	for i, name := range regions {
-		all.Go(func() {
-			answers[i] = v.cfg.Regions.Client(name).AskStatus(ctx, &regionv1.StatusRequest{}, func(ctx context.Context, api regionv1.RegionServiceClient) (any, error) { return ask(ctx, api) })
-		})
-	}
-	all.Wait()
+	more := func(ctx context.Context, api regionv1.RegionServiceClient) (any, error) { return ask(ctx, api) }
+	answers := regionclient.AskAll(regions, func(name fleet.Region) regionclient.Answer {
+		return v.cfg.Regions.Client(name).AskStatus(ctx, &regionv1.StatusRequest{}, more)
+	})
 	var out web.Claims
 	for i, a := range answers {
 		out.Coverage = append(out.Coverage, a.Part)

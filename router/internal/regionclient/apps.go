@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -69,12 +68,8 @@ func (c *Client) AppRecords(ctx context.Context, req *regionv1.GetAppHistoryRequ
 	if err != nil {
 		return nil, failed(coverage.Unreachable, err.Error()).Part
 	}
-	answers := make([]Answer, min(len(gateways), maxHistoryGateways))
-	var all sync.WaitGroup
-	for i := range answers {
-		all.Go(func() { answers[i] = c.appRecord(ctx, gateways[i], req) })
-	}
-	all.Wait()
+	gateways = gateways[:min(len(gateways), maxHistoryGateways)]
+	answers := AskAll(gateways, func(g Gateway) Answer { return c.appRecord(ctx, g, req) })
 	for i, a := range answers {
 		if record, ok := a.Message.(apphistory.Record); ok {
 			records = append(records, record)

@@ -94,3 +94,14 @@ func (p *Pool) Close() {
 		c.close()
 	}
 }
+
+// AskAll calls ask for all items in parallel, and returns the results in the order of the items.
+func AskAll[T, R any](items []T, ask func(T) R) []R {
+	results := make([]R, len(items))
+	var all sync.WaitGroup
+	for i, item := range items {
+		all.Go(func() { results[i] = ask(item) })
+	}
+	all.Wait()
+	return results
+}

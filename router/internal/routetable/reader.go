@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -31,6 +30,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
+	"github.com/firebreak-dev/firebreak/router/internal/fleetstatus"
+	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
@@ -44,14 +45,6 @@ const (
 // AskTimeout limits the wait for the routes of edges, and for the claims of regions.
 const AskTimeout = 3 * time.Second
 
-// Snapshots provides snapshots of the fleet, which list its edges and routers.
-type Snapshots interface {
-	// Last returns the newest snapshot, or nil before the first one.
-	Last() *overview.Snapshot
-	// Snapshot waits for a recent snapshot with a number above after.
-	Snapshot(ctx context.Context, after uint64) (*overview.Snapshot, error)
-}
-
 // Config configures a Reader. All fields are required.
 type Config struct {
 	Fleet     string
@@ -60,7 +53,7 @@ type Config struct {
 	Identity  *identity.Source
 	Directory *directorycopy.Copy
 	Decisions *Decisions
-	Snapshots Snapshots
+	Monitor   *fleetstatus.Monitor // its snapshots list the edges and routers
 
 	// EdgeReports returns the reports of the edges that follow this router.
 	EdgeReports func() []*routerv1.EdgeReport
@@ -128,13 +121,13 @@ func (r *Reader) Routes(ctx context.Context, name string, q *routerv1.RouteQuery
 
 // edgesAndRouters returns the edges of the fleet sorted by name, and the addresses of the routers by name.
 func (r *Reader) edgesAndRouters(ctx context.Context) (edges []overview.Edge, routers map[string]string, err error) {
-	last := r.cfg.Snapshots.Last()
+	last := r.cfg.Monitor.Last()
 	if last != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, rosterWait)
 		defer cancel()
 	}
-	snapshot, err := r.cfg.Snapshots.Snapshot(ctx, 0)
+	snapshot, err := r.cfg.Monitor.Snapshot(ctx, 0)
 	if snapshot = cmp.Or(snapshot, last); snapshot == nil {
 		return nil, nil, err
 	}
@@ -189,20 +182,13 @@ func (r *Reader) askEdges(ctx context.Context, edges []overview.Edge, routers ma
 			peers[name] = routerv1.NewRouterServiceClient(conn)
 		}
 	}
-	out := make([]routeview.Edge, len(edges))
-	var all sync.WaitGroup
-	for i, e := range edges {
-		all.Go(func() {
-			resp, err := r.askEdge(ctx, e, peers[e.Router], q)
-			if err != nil {
-				out[i] = routeview.Edge{Name: e.Name, Home: e.Home, Error: printable.Clip(status.Convert(err).Message(), maxFailureBytes)}
-			} else {
-				out[i] = edgeWithTable(e.Name, resp.GetTable())
-			}
-		})
-	}
-	all.Wait()
-	return out
+	return regionclient.AskAll(edges, func(e overview.Edge) routeview.Edge {
+		resp, err := r.askEdge(ctx, e, peers[e.Router], q)
+		if err != nil {
+			return routeview.Edge{Name: e.Name, Home: e.Home, Error: printable.Clip(status.Convert(err).Message(), maxFailureBytes)}
+		}
+		return edgeWithTable(e.Name, resp.GetTable())
+	})
 }
 
 // askEdge asks an edge through its router. peer is nil for this router, and for an unknown one.
