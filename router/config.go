@@ -37,7 +37,7 @@ type Config struct {
 	NoCanary      bool             // send each change to all proxies at once
 	Version       string
 	Logger        *slog.Logger                 // nil discards
-	Registry      *prometheus.Registry         // nil leaves metrics unregistered
+	Registry      *prometheus.Registry         // nil means one of its own
 	Report        func() []adminport.DebugFile // configuration and log, for fault reports; nil means none
 
 	// LearnedGlobals may change while the router runs. It replaces Globals, unless it is nil.
@@ -71,6 +71,7 @@ func (c Config) validate() error {
 
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Registry = cmp.Or(c.Registry, prometheus.NewRegistry())
 	c.Network = network.OrHost(c.Network)
 	return c
 }

@@ -30,7 +30,7 @@ func (r *Router) openHTTP(api, page http.Handler) (err error) {
 	r.http, err = httpd.New(httpd.Config{
 		Name: "HTTP", Listen: r.cfg.HTTP, TLS: secure, Handler: web.UnderAnyPath(mux), Secured: r.cfg.HTTPToken != "",
 		Loopback: &accesstable.Loopback{File: r.cfg.Data, Table: "http"},
-		Logger:   r.cfg.Logger, Metrics: registerer(r.cfg.Registry),
+		Logger:   r.cfg.Logger, Metrics: r.cfg.Registry,
 	})
 	return err
 }
@@ -55,7 +55,7 @@ func (r *Router) openPostgres() (err error) {
 	r.postgres, err = postgres.Open(postgres.Config{
 		Port: r.cfg.Postgres, Name: "postgres", Identity: r.cfg.Identity, Release: r.cfg.Version, Dir: r.cfg.Data,
 		Reader: r.queries.PostgresReader(), Router: true, Statements: r.statements,
-		Logger: r.cfg.Logger, Metrics: registerer(r.cfg.Registry),
+		Logger: r.cfg.Logger, Metrics: r.cfg.Registry,
 	})
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
@@ -105,21 +104,19 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	if r.control, err = killswitch.Open(cfg.Control, cfg.Logger, killswitch.RouterSwitches...); err != nil {
 		return nil, err
 	}
-	r.metrics = newMetrics(registerer(cfg.Registry))
+	r.metrics = newMetrics(cfg.Registry)
 	r.assemble()
 	actions := actionlog.Open(actionlog.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
 	r.facts, err = facts.New(facts.Config{
 		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Actions: actions.Latest,
-		Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
+		Logger: cfg.Logger, Metrics: cfg.Registry,
 	})
 	if err != nil {
 		return nil, err
 	}
 	r.status = r.newStatus()
-	if cfg.Registry != nil {
-		if err := r.status.Register(cfg.Registry); err != nil {
-			return nil, fmt.Errorf("metrics: %w", err)
-		}
+	if err := r.status.Register(cfg.Registry); err != nil {
+		return nil, fmt.Errorf("metrics: %w", err)
 	}
 	if r.lis, err = cfg.Network.Listen(cfg.GRPC); err != nil {
 		return nil, fmt.Errorf("listen for gRPC: %w", err)
@@ -149,7 +146,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	known.Handle("/", adminport.Public(r.AdminConfig()))
 	r.relay = relay.NewServer(relay.Config{Identity: cfg.Identity, Network: cfg.Network, Globals: cfg.globals, Find: r.monitor.FindProcess})
 	r.server = rpc.NewServer(rpc.ServerConfig{
-		Identity: cfg.Identity, Callers: &r.facts.Callers, Succeeded: actions.Record, Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
+		Identity: cfg.Identity, Callers: &r.facts.Callers, Succeeded: actions.Record, Logger: cfg.Logger, Metrics: cfg.Registry,
 		HTTP: r.relay.Handler(known), JoinEndpoint: r.relay,
 	})
 	routerv1.RegisterRouterServiceServer(r.server, service)
@@ -161,14 +158,6 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		Registry: cfg.Registry, Files: cfg.Report,
 	}, r.control))
 	return r, nil
-}
-
-// registerer returns reg as an interface that is nil if reg is nil.
-func registerer(reg *prometheus.Registry) prometheus.Registerer {
-	if reg == nil {
-		return nil
-	}
-	return reg
 }
 
 // Addresses returns the addresses that the router listens on.
