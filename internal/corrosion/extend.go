@@ -1,6 +1,7 @@
 package corrosion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -101,11 +102,7 @@ func sameTokens(a, b []sqltext.Token) bool {
 func describe(plan *regionpb.SchemaPlan) string {
 	var steps []string
 	for _, s := range plan.GetSteps() {
-		name := s.GetName()
-		if name == "" {
-			name = s.GetTable()
-		}
-		steps = append(steps, s.GetAct()+" "+name)
+		steps = append(steps, s.GetAct()+" "+cmp.Or(s.GetName(), s.GetTable()))
 	}
 	return "changed the schema in Firebreak: " + strings.Join(steps, ", ")
 }

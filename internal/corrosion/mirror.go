@@ -1,14 +1,15 @@
 package corrosion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 const (
@@ -23,9 +24,10 @@ const (
 // one empties the backlog and sweeps, and does all writes.
 type mirror struct {
 	// Set by newMirror, then constant.
-	every     time.Duration
-	backlog   *backlog
-	reconnect chan struct{} // asks for a new stream
+	every   time.Duration
+	backlog *backlog
+
+	endStream atomic.Pointer[context.CancelCauseFunc] // of the last stream; nil before the first
 
 	// Owned by the goroutine that sweeps and repairs.
 	repairer
@@ -40,7 +42,7 @@ type mirror struct {
 func newMirror(cfg Config, p pair) *mirror {
 	p.hasher = newHasher(p)
 	return &mirror{
-		every: cfg.Every, backlog: newBacklog(), reconnect: make(chan struct{}, 1),
+		every: cfg.Every, backlog: newBacklog(),
 		repairer: repairer{
 			sender: sender{pair: p, report: cfg.Report, refused: map[key]bool{}},
 			undo:   cfg.undo(), saved: map[key]digest{},
@@ -107,8 +109,8 @@ type silence struct {
 // changes, and the stream has sent nothing since.
 func (m *mirror) sweepAndCheckStream(ctx context.Context, s *silence, periodic bool) error {
 	events := m.backlog.events()
-	if s.missed && s.events == events {
-		wakeup.Send(m.reconnect)
+	if end := m.endStream.Load(); end != nil && s.missed && s.events == events {
+		(*end)(errSilent)
 	}
 	changed, err := m.sweep(ctx)
 	*s = silence{periodic && changed > 0, events}
@@ -149,20 +151,9 @@ func (m *mirror) listen(ctx context.Context) {
 }
 
 func (m *mirror) listenOnce(ctx context.Context) error {
-	select {
-	case <-m.reconnect: // that was meant for the stream before
-	default:
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ended := make(chan error, 1)
-	go func() { ended <- m.from.db.listen(ctx, m.from, m.backlog) }()
-	select {
-	case err := <-ended:
-		return err
-	case <-m.reconnect:
-		cancel()
-		<-ended
-		return errSilent
-	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	m.endStream.Store(&cancel)
+	err := m.from.db.listen(ctx, m.from, m.backlog)
+	return cmp.Or(context.Cause(ctx), err)
 }
