@@ -10,7 +10,6 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
 // DigestAlgorithm names the digest that this package makes: the sum mod 2^128
@@ -85,10 +84,10 @@ func (s *Hasher) Region(r Region) Digest {
 	b := append(s.buf[:0], 'r')
 	b = binary.AppendUvarint(b, uint64(len(r.Gateways)))
 	for _, g := range r.Gateways {
-		b = varint.AppendString(b, string(g.Node))
-		b = varint.AppendString(b, g.Address)
+		b = appendString(b, string(g.Node))
+		b = appendString(b, g.Address)
 	}
-	b = varint.AppendString(b, r.Locality)
+	b = appendString(b, r.Locality)
 	return s.sum(binary.BigEndian.AppendUint64(b, r.SchemaHash))
 }
 
@@ -99,6 +98,10 @@ func (s *Hasher) sum(b []byte) Digest {
 	var out [32]byte
 	s.h.Sum(out[:0])
 	return Digest{binary.BigEndian.Uint64(out[:8]), binary.BigEndian.Uint64(out[8:16])}
+}
+
+func appendString(b []byte, s string) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
 // CompareWithdrawals orders withdrawals for the brake: by the hash of the app (see Hasher.App),
