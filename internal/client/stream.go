@@ -25,6 +25,8 @@ type Stream struct {
 
 // Run follows the stream until it is done or ctx ends. An error before the first event is final.
 // Later, Run retries with a backoff.
+//
+// To end a watch on time, cancel ctx. A server may end its stream just before a deadline, which counts as a loss.
 func (s Stream) Run(ctx context.Context) error {
 	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	for started := false; ; {
@@ -33,7 +35,7 @@ func (s Stream) Run(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case timeIsUp(ctx):
+		case ctx.Err() != nil:
 			return s.ended()
 		case !started || !s.Retry(err):
 			return err
@@ -54,17 +56,6 @@ func (s Stream) ended() error {
 		return exit.With(exit.Partial, errors.New("timed out before the watch had synced (received the full current state)"))
 	}
 	return nil
-}
-
-// earlyEnd is how long before its deadline a server may end a stream: it has its own clock, and
-// proxies round the deadline down.
-const earlyEnd = 20 * time.Millisecond
-
-// timeIsUp reports whether ctx has ended or its deadline has come. gRPC sends the deadline to
-// the server, which may end the stream before the timer of ctx fires.
-func timeIsUp(ctx context.Context) bool {
-	deadline, ok := ctx.Deadline()
-	return ctx.Err() != nil || ok && time.Until(deadline) <= earlyEnd
 }
 
 // Messages yields the messages of a server's stream until it ends. It takes the results of the call

@@ -10,15 +10,15 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-func TestAStreamThatEndsAtItsDeadlineIsNotLost(t *testing.T) {
+func TestAStreamThatEndsAfterItsContextIsNotLost(t *testing.T) {
 	for _, c := range []struct {
 		early      time.Duration // how long before the deadline the server ends the stream
 		once       bool
 		lost, code int
 	}{
-		{early: 0}, {early: time.Millisecond}, {early: time.Second / 2, lost: 1},
-		{early: time.Millisecond, once: true, code: exit.Partial},
-		{early: earlyEnd + 1, once: true, lost: 1, code: exit.Partial},
+		{early: -time.Millisecond}, {early: time.Second / 2, lost: 1},
+		{early: -time.Millisecond, once: true, code: exit.Partial},
+		{early: time.Second / 2, once: true, lost: 1, code: exit.Partial},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
