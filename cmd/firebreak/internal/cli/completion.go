@@ -12,8 +12,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/canaryadmin"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // completionTime limits the queries for completions.
@@ -97,18 +95,7 @@ func machineNames(ctx context.Context, c *client.Client) []string {
 // column returns the first column of a SELECT. It queries all regions through a
 // router, or else one node. It returns nothing if no process answers.
 func column(ctx context.Context, c *client.Client, sql string) []string {
-	var r query.Answer
-	if endpoints, err := c.Routers(); err == nil {
-		_ = c.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
-			r, err = query.FromRouter(ctx, conn, &routerpb.QueryRequest{Sql: sql})
-			return err
-		})
-	} else if endpoints, err := c.Nodes(client.Region); err == nil {
-		_ = c.AskFirst(ctx, client.Region, endpoints, func(ctx context.Context, conn *client.Conn) error {
-			r, err = query.FromNode(ctx, conn, &regionpb.QueryRequest{Sql: sql})
-			return err
-		})
-	}
+	r, _ := query.Run(ctx, c, query.Config{SQL: sql, Policy: "all"})
 	var out []string
 	for _, row := range r.Rows {
 		out = append(out, sqlvalue.Text(row[0]))
