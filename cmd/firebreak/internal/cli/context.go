@@ -62,25 +62,33 @@ func contextListCommand(e *env) *cobra.Command {
 	})
 }
 
+// changeContexts saves the contexts as change leaves them, and prints its sentence. If change fails, it saves nothing.
+func changeContexts(e *env, change func(*client.Contexts) (string, error)) error {
+	all, err := client.ReadContexts()
+	if err != nil {
+		return err
+	}
+	said, err := change(&all)
+	if err != nil {
+		return err
+	}
+	if err := all.Write(); err != nil {
+		return err
+	}
+	return e.line("%s", said)()
+}
+
 func contextUseCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use: "use CONTEXT", Short: "Choose the context that commands use by default", Args: cobra.ExactArgs(1),
 		Example: `  firebreak context use prod
   firebreak context use dev`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := client.ReadContexts()
-			if err != nil {
-				return err
-			}
-			if _, err := all.Get(args[0]); err != nil {
-				return err
-			}
-			all.Current = args[0]
-			if err := all.Write(); err != nil {
-				return err
-			}
-			_, err = fmt.Fprintf(e.out, "commands use context %s\n", args[0])
-			return err
+			return changeContexts(e, func(all *client.Contexts) (string, error) {
+				_, err := all.Get(args[0])
+				all.Current = args[0]
+				return "commands use context " + args[0], err
+			})
 		},
 	}
 }
@@ -95,24 +103,17 @@ an existing context gets that list of routers, and keeps its other settings.`,
   firebreak context use prod
   firebreak context set prod --router 192.0.2.1:7601,192.0.2.2:7601`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := client.ReadContexts()
-			if err != nil {
-				return err
-			}
-			if old, ok := all.Contexts[args[0]]; ok && hasOnlyRouters(s) {
-				old.Router = s.Router
-				s = old
-			}
-			if err := all.Set(args[0], s); err != nil {
-				return err
-			}
-			if err := all.Write(); err != nil {
-				return err
-			}
-			if all.Current == args[0] {
-				return e.line("context %s is set, and commands use it", args[0])()
-			}
-			return e.line("context %s is set; 'firebreak context use %s' makes it the default", args[0], args[0])()
+			return changeContexts(e, func(all *client.Contexts) (string, error) {
+				if old, ok := all.Contexts[args[0]]; ok && hasOnlyRouters(s) {
+					old.Router = s.Router
+					s = old
+				}
+				said := "context %s is set; 'firebreak context use %[1]s' makes it the default"
+				if all.Current == args[0] {
+					said = "context %s is set, and commands use it"
+				}
+				return fmt.Sprintf(said, args[0]), all.Set(args[0], s)
+			})
 		},
 	}
 	f := c.Flags()
@@ -134,22 +135,16 @@ func contextRemoveCommand(e *env) *cobra.Command {
 		Use: "remove CONTEXT", Short: "Delete a context, but not its certificate files", Args: cobra.ExactArgs(1),
 		Example: `  firebreak context remove prod`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := client.ReadContexts()
-			if err != nil {
-				return err
-			}
-			if _, ok := all.Contexts[args[0]]; !ok {
-				return exit.With(exit.NotFound, fmt.Errorf("there is no context %q to remove", args[0]))
-			}
-			delete(all.Contexts, args[0])
-			if all.Current == args[0] {
-				all.Current = ""
-			}
-			if err := all.Write(); err != nil {
-				return err
-			}
-			_, err = fmt.Fprintf(e.out, "context %s is removed\n", args[0])
-			return err
+			return changeContexts(e, func(all *client.Contexts) (string, error) {
+				if _, ok := all.Contexts[args[0]]; !ok {
+					return "", exit.With(exit.NotFound, fmt.Errorf("there is no context %q to remove", args[0]))
+				}
+				delete(all.Contexts, args[0])
+				if all.Current == args[0] {
+					all.Current = ""
+				}
+				return "context " + args[0] + " is removed", nil
+			})
 		},
 	}
 }
