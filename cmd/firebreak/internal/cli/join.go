@@ -14,9 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/join"
-	"github.com/firebreak-dev/firebreak/internal/ops/setup/proxywiring"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 )
 
 // hostTimeout is the default time for the commands that set up a host, or take it out.
@@ -144,12 +142,10 @@ Exit codes:
 
 func joinCommand(e *env) *cobra.Command {
 	var flags cmdflag.Host
-	var sources join.Sources
-	var proxy proxywiring.Options
-	var given renewal.Given
-	var file, checkpoints string
-	var moved, newAuthority, certificateOnly bool
+	var file string
+	var moved bool
 	var timeout time.Duration
+	cfg := join.Config{Note: e.noteText}
 	c := e.withOutputFlag(&cobra.Command{
 		Use: "join [TOKEN]", Short: "Join this host to a fleet",
 		Long:        joinHelp,
@@ -160,20 +156,14 @@ func joinCommand(e *env) *cobra.Command {
   firebreak join --docker --consul=https://127.0.0.1:8501`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) (err error) {
-			cfg := join.Config{Name: flags.Name, Locality: flags.Locality, Note: e.noteText}
-			cfg.Sources = sources
-			cfg.Given = given
-			cfg.Checkpoints = checkpoints
-			cfg.NewAuthority = newAuthority
-			cfg.Proxy = proxy
-			cfg.CertificateOnly = certificateOnly
-			if certificateOnly && (flags.Dir == "" || proxy.Any()) {
+			cfg.Name, cfg.Locality = flags.Name, flags.Locality
+			if cfg.CertificateOnly && (flags.Dir == "" || cfg.Proxy.Any()) {
 				return exit.Usagef("--certificate-only is for a Go proxy: give it a directory of its own with --dir, and leave out --proxy and its flags")
 			}
-			if err := checkPrivateValue(proxy, args); err != nil {
+			if err := checkPrivateValue(cfg.Proxy, args); err != nil {
 				return err
 			}
-			if err := checkSourceValues(sources, args); err != nil {
+			if err := checkSourceValues(cfg.Sources, args); err != nil {
 				return err
 			}
 			source := join.TokenSource{Args: args, File: file, Variable: os.Getenv(cmdflag.TokenVariable), In: e.in}
@@ -206,12 +196,12 @@ func joinCommand(e *env) *cobra.Command {
 		},
 	})
 	flags.Add(c, "keep all files below this directory, and do not use systemd")
-	cmdflag.Given(c, &given.Globals, &given.Seeds)
-	cmdflag.CertificateOnly(c, &certificateOnly)
-	addSourceFlags(c, &sources)
-	addProxyFlags(c, &proxy)
-	c.Flags().StringVar(&checkpoints, "checkpoints", "", "where a new region node keeps its checkpoints: a directory, or s3://BUCKET/PREFIX")
-	c.Flags().BoolVar(&newAuthority, "new-authority", false, "move this host to the token's CA, because the old CA is lost or has expired")
+	cmdflag.Given(c, &cfg.Given.Globals, &cfg.Given.Seeds)
+	cmdflag.CertificateOnly(c, &cfg.CertificateOnly)
+	addSourceFlags(c, &cfg.Sources)
+	addProxyFlags(c, &cfg.Proxy)
+	c.Flags().StringVar(&cfg.Checkpoints, "checkpoints", "", "where a new region node keeps its checkpoints: a directory, or s3://BUCKET/PREFIX")
+	c.Flags().BoolVar(&cfg.NewAuthority, "new-authority", false, "move this host to the token's CA, because the old CA is lost or has expired")
 	c.Flags().BoolVar(&moved, "moved", false, "this disk has moved to a new machine, and the old one is permanently gone")
 	c.Flags().StringVar(&file, "token-file", "", "file that contains the join token")
 	cmdflag.Positive(c.Flags(), &timeout, "timeout", hostTimeout, "how long to wait until the process is ready")
