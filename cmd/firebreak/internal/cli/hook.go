@@ -25,26 +25,18 @@ func hookCommand(e *env) *cobra.Command {
 	return c
 }
 
-// hookFunc acts on this host's node, and returns a line for the log.
-type hookFunc func(context.Context, reboot.Node) (string, error)
-
-// call passes run the node that a worker.toml names.
-func (run hookFunc) call(ctx context.Context, file string) (string, error) {
-	node, err := reboot.NodeOf(file)
-	if err != nil {
-		return "", err
-	}
-	return run(ctx, node)
-}
-
-// oneHook returns a command that prints one line, and succeeds whatever has happened. A failed unit
+// oneHook returns a command that logs the line or error of run, and always succeeds. A failed unit
 // would only mark the system as degraded: the node's own alarms report a node that is down.
-func oneHook(e *env, name, short string, run hookFunc) *cobra.Command {
+func oneHook(e *env, name, short string, run func(context.Context, reboot.Node) (string, error)) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			line, err := run.call(c.Context(), file)
+			var line string
+			node, err := reboot.NodeOf(file)
+			if err == nil {
+				line, err = run(c.Context(), node)
+			}
 			out := e.err
 			if err != nil {
 				out = journal.At(journal.Warning, out)
