@@ -123,7 +123,7 @@ does this once a day, and reports the result in its status.`,
 
 // addSource adds the flags of the commands that read checkpoints.
 func (f *flags) addSource(c *cobra.Command) {
-	f.addOutput(c)
+	cmdflag.Output(c, &f.output, "table", "json")
 	c.Flags().StringVar(&f.from.Dir, "dir", "",
 		"location of the checkpoints: a directory, or s3://BUCKET/PREFIX (see 'firebreak checkpoint --help')")
 	c.Flags().StringVar(&f.from.Node, "node", "", "name of the node")

@@ -8,14 +8,12 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"strconv"
 	"syscall"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/writer"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/backup"
 )
 
@@ -69,27 +67,13 @@ func ChildCommand() []string { return []string{"checkpoint", "child"} }
 // this binary for a drill.
 func DrillCommand() []string { return []string{"checkpoint", "drill", "-o", "json"} }
 
-func (f *flags) addOutput(c *cobra.Command) {
-	c.Flags().StringVarP(&f.output, "output", "o", "table", "output format: table or json")
-	c.Flags().BoolFunc("json", "the same as -o json", func(text string) error {
-		on, err := strconv.ParseBool(text)
-		if on {
-			f.output = "json"
-		}
-		return err
-	})
-}
-
 func (f *flags) print(out io.Writer, v any, table func(w io.Writer)) error {
-	switch f.output {
-	case "json":
+	if f.output == "json" {
 		return json.NewEncoder(out).Encode(v)
-	case "table":
-		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-		table(w)
-		return w.Flush()
 	}
-	return exit.Usagef("--output %q: want table or json", f.output)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	table(w)
+	return w.Flush()
 }
 
 // copyCommand is the hidden command that a checkpoint.Supervisor runs.

@@ -34,17 +34,11 @@ be running. Litestream is not needed.`,
 			})
 		},
 	}
-	f.addDatabase(c)
-	c.Flags().StringVar(&f.to, "to", "", "path of the new file, or s3://BUCKET/NAME")
-	cmdflag.Require(c, "to")
-	return c
-}
-
-// addDatabase adds the flags of the commands that work on a node's database.
-func (f *flags) addDatabase(c *cobra.Command) {
-	f.addOutput(c)
+	cmdflag.Output(c, &f.output, "table", "json")
 	c.Flags().StringVar(&f.database, "database", "", "the node's database file")
-	cmdflag.Require(c, "database")
+	c.Flags().StringVar(&f.to, "to", "", "path of the new file, or s3://BUCKET/NAME")
+	cmdflag.Require(c, "database", "to")
+	return c
 }
 
 const createJSON = `

@@ -37,7 +37,7 @@ process, the router relays the connection, which stays encrypted end to end.`}
 
 func accessInviteCommand(e *env) *cobra.Command {
 	var ttl time.Duration
-	c := e.withRouterFlags(&cobra.Command{
+	c := e.withRequestFlags(&cobra.Command{
 		Use: "invite NAME", Short: "Print the line that gives one person read-only access",
 		Long: `Print the line that gives one person read-only access to all regions and tables.
 The line contains a secret token, which works on one machine.
@@ -56,7 +56,7 @@ expired, or if you have replaced the CA.`,
 			e.note("send this secret line to %s; it works once, until %s, and needs no root:", args[0], utc(time.Now().Add(ttl).UnixMilli()))
 			return e.line("%s", line)()
 		},
-	})
+	}, aRouter)
 	cmdflag.Positive(c.Flags(), &ttl, "ttl", 24*time.Hour, "how long the token is valid")
 	return c
 }
@@ -88,7 +88,7 @@ func accessSignCommand(e *env) *cobra.Command {
 	var dir string
 	var ttl time.Duration
 	var yes bool
-	c := e.withRouterFlags(&cobra.Command{
+	c := e.withRequestFlags(&cobra.Command{
 		Use: "sign REQUEST", Short: "Answer a request, and so make its sender an operator",
 		Long: `Show what a request asks for. With --yes, also print the line that installs the
 certificate; it is no secret. Give - to read the request from standard input.
@@ -133,7 +133,7 @@ not be reachable. Exits with 1 without --yes, or if the name was revoked.`,
 			e.note("send this line to %s:", r.Name)
 			return e.line("%s", answer.Command)()
 		},
-	})
+	}, aRouter)
 	c.Flags().StringVar(&dir, "dir", "", "directory or recovery file of the certificate authority")
 	c.Flags().BoolVar(&yes, "yes", false, "issue the certificate")
 	cmdflag.Positive(c.Flags(), &ttl, "ttl", 0, "how long the certificate is valid (default: as requested, at most 365d)")
@@ -221,7 +221,7 @@ expires_unix_ms | the end of the certificate, or of the invitation
 `
 
 func accessRevokeCommand(e *env) *cobra.Command {
-	c := &cobra.Command{
+	return e.withRequestFlags(&cobra.Command{
 		Use: "revoke NAME", Short: "End a person's read-only access",
 		Long: `Revoke a reader's certificate and open invitations. You can invite the name
 again. For an operator, use 'firebreak revoke operator/NAME'.
@@ -232,18 +232,12 @@ Exits with 3 if there is no such reader.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return revokeReader(c.Context(), e, args[0])
 		},
-	}
-	e.addTargetFlags(c, aRouter|aNode)
-	e.addTimeoutFlag(c)
-	return c
+	}, aRouter|aNode)
 }
 
-// withAccess runs a command that may ask the fleet. It first renews a reader's certificate, and explains a
+// withAccess runs a command that asks the fleet. It first renews a reader's certificate, and explains a
 // refusal that is due to the caller's own certificate.
 func (e *env) withAccess(ctx context.Context, run func() error) error {
-	if e.client == nil {
-		return run()
-	}
 	if err := useraccess.Renew(ctx, e.client, time.Now()); err != nil {
 		e.note("warning: your certificate was not renewed; the next command tries again: %v", err)
 	}

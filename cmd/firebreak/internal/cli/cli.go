@@ -6,7 +6,7 @@
 // one request, and to a package below internal/ops otherwise. Each command has a file of its name.
 // All commands share these files:
 //   - cli, arguments, flags, completion, help: the command line
-//   - format, output, coverage, alarm: what is printed
+//   - output, coverage, alarm: what is printed
 //
 // The examples of commands have no addresses, because a context, a variable or a running
 // 'firebreak dev' provides them. Tests parse all examples and run most of them.
@@ -150,7 +150,7 @@ func (e *env) prepare(c *cobra.Command) {
 	nameArguments(c)
 	e.completeNames(c)
 	if run := c.RunE; run != nil {
-		c.RunE = func(c *cobra.Command, args []string) error {
+		c.RunE = func(c *cobra.Command, args []string) (err error) {
 			if err := checkEmptyFlags(c.Flags()); err != nil {
 				return err
 			}
@@ -161,7 +161,10 @@ func (e *env) prepare(c *cobra.Command) {
 			if err := e.findFleet(c); err != nil {
 				return err
 			}
-			if err := e.resolveNode(c.Context()); err != nil {
+			if e.client == nil {
+				return run(c, args)
+			}
+			if e.client, err = e.client.ResolveNode(c.Context()); err != nil {
 				return err
 			}
 			return e.withAccess(c.Context(), func() error { return run(c, args) })

@@ -13,7 +13,7 @@ import (
 
 func debugCommand(e *env) *cobra.Command {
 	file := ""
-	c := &cobra.Command{
+	c := e.withRequestFlags(&cobra.Command{
 		Use:   "debug",
 		Short: "Collect configuration, logs and metrics for a bug report",
 		Long: `Write an archive (tar.gz) for a bug report. It contains the configuration,
@@ -38,9 +38,7 @@ answered. about.json in the archive lists what is missing.`,
 			fmt.Fprintf(e.out, "%s: %d files from %d processes\n", file, written.Files, written.Processes)
 			return written.Err()
 		},
-	}
-	e.addTargetFlags(c, aRouter|aNode)
-	e.addTimeoutFlag(c)
+	}, aRouter|aNode)
 	c.Flags().StringVarP(&file, "output", "o", "",
 		"file to write, which must not exist (default firebreak-debug-TIME.tar.gz)")
 	return c

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
@@ -25,16 +23,13 @@ func (e *env) withNodeFlags(c *cobra.Command) *cobra.Command { return e.withTarg
 // withTargetFlags adds the flags of commands that ask processes of the given kinds and print an
 // answer.
 func (e *env) withTargetFlags(c *cobra.Command, kinds processKinds) *cobra.Command {
-	e.withOutputFlag(c)
-	e.addTargetFlags(c, kinds)
-	e.addTimeoutFlag(c)
-	return c
+	return e.withOutputFlag(e.withRequestFlags(c, kinds))
 }
 
-// withRouterFlags adds the flags of commands that ask a router and have one output format.
-func (e *env) withRouterFlags(c *cobra.Command) *cobra.Command {
-	e.addTargetFlags(c, aRouter)
-	e.addTimeoutFlag(c)
+// withRequestFlags is withTargetFlags for commands that have one output format, or their own flag for it.
+func (e *env) withRequestFlags(c *cobra.Command, kinds processKinds) *cobra.Command {
+	e.addTargetFlags(c, kinds)
+	cmdflag.Positive(c.Flags(), &e.target.Timeout, "timeout", client.DefaultTimeout, "how long to wait for an answer")
 	return c
 }
 
@@ -60,26 +55,10 @@ func (e *env) addTargetFlags(c *cobra.Command, kinds processKinds) {
 		"directory of a dev fleet (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
 }
 
-// addTimeoutFlag adds the flag that limits the wait for an answer.
-func (e *env) addTimeoutFlag(c *cobra.Command) {
-	cmdflag.Positive(c.Flags(), &e.target.Timeout, "timeout", client.DefaultTimeout, "how long to wait for an answer")
-}
-
 // withOutputFlag adds the flags that choose the output format.
 func (e *env) withOutputFlag(c *cobra.Command) *cobra.Command {
-	c.Flags().VarP(&e.format, "output", "o", "output format: table, json or ndjson")
-	cmdflag.Offer(c, "output", formats()...)
-	c.Flags().Var(jsonFlag{&e.format}, "json", "the same as -o json")
-	c.Flags().Lookup("json").NoOptDefVal = "true"
+	cmdflag.Output(c, &e.format, formatTable, formatJSON, formatNDJSON)
 	return c
-}
-
-// resolveNode replaces the name of a node in e.client by its address.
-func (e *env) resolveNode(ctx context.Context) (err error) {
-	if e.client != nil {
-		e.client, err = e.client.ResolveNode(ctx)
-	}
-	return err
 }
 
 // findFleet sets e.client, if the command has the flags to ask a process.

@@ -11,11 +11,18 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 )
 
+// The output formats of an answer.
+const (
+	formatTable  = "table"  // for people; may change between versions
+	formatJSON   = "json"   // one document, on one line
+	formatNDJSON = "ndjson" // one document per line, printed as it arrives
+)
+
 // printer writes answers in the format that the user has chosen. Only this file asks which one that
 // is.
 type printer struct {
 	out, err io.Writer
-	format   format
+	format   string
 }
 
 // text prints an answer for people.

@@ -23,7 +23,7 @@ import (
 func sqlCommand(e *env) *cobra.Command {
 	var local, merged bool
 	cfg := shell.Config{Out: e.out, Err: e.err, Mode: shell.Table, Script: true}
-	c := &cobra.Command{
+	c := e.withRequestFlags(&cobra.Command{
 		Use:   "sql [SQL]",
 		Short: "Open an SQL shell on one region node, or on all regions",
 		Long: `Open an SQL shell on one region node. In a terminal it has line editing, a
@@ -70,12 +70,10 @@ not answer. A script that had only such errors exits with 4.`,
 				return e.runShell(ctx, cfg, conn.At.String(), args)
 			})
 		},
-	}
-	e.addTargetFlags(c, aNode)
+	}, aNode)
 	router := c.Flags().Lookup("router")
 	router.Hidden = false
 	router.Usage = "with --merged: host:port of a router; if several are given, the first that answers is used"
-	e.addTimeoutFlag(c)
 	c.Flags().VarP(&cfg.Mode, "output", "o", "output mode: "+strings.Join(shell.Modes(), ", "))
 	cmdflag.Offer(c, "output", shell.Modes()...)
 	c.Flags().BoolVar(&cfg.KeepGoing, "keep-going", false, "continue a script after an error")

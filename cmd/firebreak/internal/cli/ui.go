@@ -11,7 +11,7 @@ import (
 func uiCommand(e *env) *cobra.Command {
 	var listen string
 	var noBrowser bool
-	c := e.withRouterFlags(&cobra.Command{
+	c := e.withRequestFlags(&cobra.Command{
 		Use: "ui", Short: "Open the fleet's live page in your browser", Args: cobra.NoArgs,
 		Long: `Open the fleet's live page in your browser, and serve it until Ctrl-C. It reads
 from a router with your certificate, and can change nothing.
@@ -26,7 +26,7 @@ start. If the browser does not show the page, paste the printed address.`,
 				fmt.Fprintln(e.out, page)
 			}})
 		},
-	})
+	}, aRouter)
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "loopback host:port of the page; port 0 picks a free one")
 	c.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address")
 	return c
