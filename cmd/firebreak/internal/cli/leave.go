@@ -103,7 +103,7 @@ found, but some region did not answer.`,
 		"remove the worker even if it has machines or rows in your tables; they go with it")
 	cmdflag.Positive(f, &cfg.Wait, "wait", 0, "drain the worker, and wait at most this long for its machines to move")
 	f.String("copy-of", "", "without NAME: this host is a copy of the named one, which stays in the fleet")
-	cmdflag.OptionalRole(c, &role)
+	cmdflag.Role(c, &role)
 	f.StringVar(&dir, "dir", "", "without NAME: the --dir that this host used to join")
 	return c
 }

@@ -68,14 +68,8 @@ func Require(c *cobra.Command, flags ...string) {
 	}
 }
 
-// Role adds the required flag --role to a command.
+// Role adds the flag --role to a command.
 func Role(c *cobra.Command, into *string) {
-	OptionalRole(c, into)
-	Require(c, "role")
-}
-
-// OptionalRole adds the flag --role to a command that works without it.
-func OptionalRole(c *cobra.Command, into *string) {
 	c.Flags().StringVar(into, "role", "", "role of the process: region, global, router, edge or worker")
 	words := make([]string, 0, len(config.AllRoles()))
 	for _, r := range config.AllRoles() {

@@ -55,7 +55,7 @@ another role better, it has that role.`,
 			return err
 		},
 	}
-	cmdflag.OptionalRole(c, &role)
+	cmdflag.Role(c, &role)
 	return c
 }
 
@@ -75,5 +75,6 @@ func exampleCommand() *cobra.Command {
 		},
 	}
 	cmdflag.Role(c, &role)
+	cmdflag.Require(c, "role")
 	return c
 }

@@ -43,7 +43,7 @@ type flags struct {
 }
 
 func (f *flags) add(c *cobra.Command) {
-	cmdflag.OptionalRole(c, &f.role)
+	cmdflag.Role(c, &f.role)
 	f.joining.add(c)
 	c.Flags().StringVarP(&f.file, "config", "c", "", "the role's configuration file")
 	c.Flags().BoolVar(&f.shortLived, "short-lived", false, "for an edge on a temporary host: the fleet forgets the edge once it stops or has been unreachable for ten minutes")
