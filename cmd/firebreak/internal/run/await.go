@@ -57,20 +57,15 @@ func serveReadiness(ctx context.Context, s process, ready func() error) (stop fu
 	if s.Admin == "" {
 		return func() {}
 	}
-	srv, err := adminport.New(adminport.Config{Listen: s.Admin, Ready: ready, Registry: s.registry, Logger: s.log})
-	if err != nil {
-		s.log.Warn("cannot serve the admin port while waiting for required files", "err", err)
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if err := srv.Run(ctx); err != nil && !errors.Is(err, context.Canceled) {
+	return inBackground(ctx, func(ctx context.Context) {
+		srv, err := adminport.New(adminport.Config{Listen: s.Admin, Ready: ready, Registry: s.registry, Logger: s.log})
+		if err == nil {
+			err = srv.Run(ctx)
+		}
+		if err != nil && !errors.Is(err, context.Canceled) {
 			s.log.Warn("cannot serve the admin port while waiting for required files", "err", err)
 		}
-	}()
-	return func() { cancel(); <-ended }
+	})
 }
 
 // notify sends a state to systemd. Without systemd it does nothing.

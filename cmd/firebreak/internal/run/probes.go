@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 )
@@ -12,8 +11,7 @@ import (
 // probePort is the listener of the key probes. Only one goroutine may call open and close.
 type probePort struct {
 	adminport.Probes
-	stop    context.CancelFunc // nil until the port is open
-	serving sync.WaitGroup
+	stop func() // nil until the port is open
 }
 
 // open serves the port until close is called. It does nothing if address is empty or the port is open.
@@ -25,9 +23,7 @@ func (p *probePort) open(address string, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("%w: change the key 'probes'", err)
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	p.stop = stop
-	p.serving.Go(func() {
+	p.stop = inBackground(context.Background(), func(ctx context.Context) {
 		if err := server.Run(ctx); err != nil && ctx.Err() == nil {
 			log.Error("the port for probes has failed", "err", err)
 		}
@@ -38,6 +34,5 @@ func (p *probePort) open(address string, log *slog.Logger) error {
 func (p *probePort) close() {
 	if p.stop != nil {
 		p.stop()
-		p.serving.Wait()
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -105,11 +104,8 @@ func run(ctx context.Context, f config.File, o options) error {
 		return err
 	}
 	if o.joined != nil {
-		var checks sync.WaitGroup
-		checking, cancel := context.WithCancel(ctx)
-		checks.Go(func() { logChecks(checking, o.joined.Config, f, s.log) })
-		defer checks.Wait()
-		defer cancel()
+		stopChecks := inBackground(ctx, func(ctx context.Context) { logChecks(ctx, o.joined.Config, f, s.log) })
+		defer stopChecks()
 	}
 	o.probes.Show(n.AdminConfig())
 	o.probes.MarkStarted()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -22,16 +21,13 @@ const (
 // several GB; if systemd ended the process, the conversion would start again
 // each time.
 func withLongStart(log *slog.Logger, start func()) {
-	var notifying sync.WaitGroup
-	defer notifying.Wait()
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	notifying.Go(func() {
+	stop := inBackground(context.Background(), func(ctx context.Context) {
 		notify(log, startExtra)
 		for backoff.Wait(ctx, startEvery) == nil {
 			notify(log, startExtra)
 		}
 	})
+	defer stop()
 	start()
 }
 
