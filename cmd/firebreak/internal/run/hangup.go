@@ -12,13 +12,6 @@ import (
 	"github.com/firebreak-dev/firebreak/region"
 )
 
-// schemaLoader is a role that loads schema files.
-type schemaLoader interface {
-	// LookAtSchema rereads the schema files and reports whether it has loaded
-	// them.
-	LookAtSchema(ctx context.Context) (loaded bool, err error)
-}
-
 // hangups returns a channel for SIGHUP. Signals that arrive before the role
 // runs are handled then. While one is being handled, at most one more is kept,
 // because handling it covers all the others.
@@ -75,8 +68,8 @@ func handleHangups(ctx context.Context, hangups <-chan os.Signal, n role, s proc
 		} else {
 			s.log.Info("SIGHUP: certificate checked", "changed", changed, "not_after", s.identity.NotAfter())
 		}
-		if l, ok := n.(schemaLoader); ok {
-			loaded, err := l.LookAtSchema(ctx)
+		if node, ok := n.(*region.Node); ok {
+			loaded, err := node.LookAtSchema(ctx)
 			if ctx.Err() != nil {
 				return
 			}
