@@ -62,22 +62,16 @@ func KeepTypeAhead(in *os.File) (restore func(), err error) {
 // single key presses.
 type Screen struct {
 	in, out *os.File
-	was     unix.Termios
+	was     *term.State
 }
 
 // Open switches a terminal to full-screen mode until Close is called.
 func Open(in, out *os.File) (*Screen, error) {
-	was, err := unix.IoctlGetTermios(int(in.Fd()), ioctlReadTermios)
+	was, err := term.MakeRaw(int(in.Fd())) // Ctrl-C is then a key, so that the terminal is restored before the exit
 	if err != nil {
 		return nil, fmt.Errorf("terminal: %w", err)
 	}
-	s := &Screen{in, out, *was}
-	now := *was
-	now.Lflag &^= unix.ICANON | unix.ECHO | unix.ISIG // deliver Ctrl-C as a key, so that the terminal is restored before the exit
-	now.Cc[unix.VMIN], now.Cc[unix.VTIME] = 1, 0
-	if err := unix.IoctlSetTermios(int(in.Fd()), ioctlWriteTermios, &now); err != nil {
-		return nil, fmt.Errorf("terminal: %w", err)
-	}
+	s := &Screen{in, out, was}
 	if _, err := out.WriteString(enterScreen); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -87,7 +81,7 @@ func Open(in, out *os.File) (*Screen, error) {
 // Close restores the terminal.
 func (s *Screen) Close() error {
 	_, err := s.out.WriteString(leaveScreen)
-	return errors.Join(err, unix.IoctlSetTermios(int(s.in.Fd()), ioctlWriteTermios, &s.was))
+	return errors.Join(err, term.Restore(int(s.in.Fd()), s.was))
 }
 
 // Size returns the current size of the terminal.
