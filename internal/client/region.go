@@ -68,6 +68,14 @@ func GatewaysOf(r *routerpb.RegionInfo) Gateways {
 	return one
 }
 
+// AskRegions runs fetch at the first gateway that answers in each region. It returns what [All] does.
+func AskRegions[R any](ctx context.Context, c *Client, regions []Gateways, fetch func(context.Context, *Conn) (R, error)) ([]R, []error) {
+	return All(regions, func(r Gateways) (result R, err error) {
+		err = c.AskFirst(ctx, Region, r.Endpoints, Into(&result, fetch))
+		return result, err
+	})
+}
+
 // Globals returns the global node that the user has named, or the global nodes that a router knows,
 // or those of the dev fleet. Of a router's, the revoked are left out, and those that answer it
 // come first.

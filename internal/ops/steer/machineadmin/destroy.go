@@ -93,17 +93,13 @@ func destroyEverywhere(ctx context.Context, c *client.Client, id string, all boo
 func (d *Destroyed) destroyIn(
 	ctx context.Context, c *client.Client, regions []client.Gateways, claims []regionClaim,
 ) error {
-	stops, errs := client.All(regions, func(r client.Gateways) (stops []string, err error) {
-		if !slices.ContainsFunc(claims, func(at regionClaim) bool { return at.region == r.Region }) {
-			return nil, nil
-		}
-		err = c.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
-			// All is set because the caller has already looked for contested copies in all regions.
-			reply, err := conn.Region().Destroy(ctx, &regionpb.DestroyRequest{Id: d.ID, All: true})
-			stops = reply.GetStops()
-			return err
-		})
-		return stops, err
+	regions = slices.DeleteFunc(slices.Clone(regions), func(r client.Gateways) bool {
+		return !slices.ContainsFunc(claims, func(at regionClaim) bool { return at.region == r.Region })
+	})
+	stops, errs := client.AskRegions(ctx, c, regions, func(ctx context.Context, conn *client.Conn) ([]string, error) {
+		// All is set because the caller has already looked for contested copies in all regions.
+		reply, err := conn.Region().Destroy(ctx, &regionpb.DestroyRequest{Id: d.ID, All: true})
+		return reply.GetStops(), err
 	})
 	for _, place := range slices.Concat(stops...) {
 		if !slices.Contains(d.Stops, place) {

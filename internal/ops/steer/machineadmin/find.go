@@ -119,18 +119,17 @@ func claimsOf(region string, machines []*regionpb.Machine) (out []regionClaim) {
 func claimsIn(
 	ctx context.Context, c *client.Client, regions []client.Gateways, id string,
 ) (claims []regionClaim, errs []error) {
-	found, errs := client.All(regions, func(r client.Gateways) (claims []regionClaim, err error) {
-		err = c.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
-			machines, s, err := askClaims(ctx, conn.Region(), id)
-			claims = claimsOf(r.Region, machines)
-			if err == nil && !s.GetFit() {
-				return fmt.Errorf("the node that answered may not know all machines yet: %s", s.GetUnfitBecause())
-			}
-			return err
-		})
-		return claims, err
+	found, errs := client.AskRegions(ctx, c, regions, func(ctx context.Context, conn *client.Conn) ([]*regionpb.Machine, error) {
+		machines, s, err := askClaims(ctx, conn.Region(), id)
+		if err == nil && !s.GetFit() {
+			err = fmt.Errorf("the node that answered may not know all machines yet: %s", s.GetUnfitBecause())
+		}
+		return machines, err
 	})
-	return slices.Concat(found...), errs
+	for i, machines := range found {
+		claims = append(claims, claimsOf(regions[i].Region, machines)...)
+	}
+	return claims, errs
 }
 
 // askClaims returns a node's claims of a machine, and the node's status. It fetches the status

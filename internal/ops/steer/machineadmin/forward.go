@@ -39,12 +39,8 @@ func Forward(ctx context.Context, c *client.Client, own claim.Row) (out Forwarde
 	regions = slices.DeleteFunc(regions, func(r client.Gateways) bool { return r.Region == string(own.Location.Region) })
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
-	replaced, errs := client.All(regions, func(r client.Gateways) (replaced []string, err error) {
-		err = routers.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) (err error) {
-			replaced, err = forwardAt(ctx, conn.Region(), own)
-			return err
-		})
-		return replaced, err
+	replaced, errs := client.AskRegions(ctx, routers, regions, func(ctx context.Context, conn *client.Conn) ([]string, error) {
+		return forwardAt(ctx, conn.Region(), own)
 	})
 	out.Replaced = slices.Concat(replaced...)
 	for i, err := range errs {

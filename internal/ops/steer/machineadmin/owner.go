@@ -118,12 +118,8 @@ func findOwners(ctx context.Context, c *client.Client, ids []string, limits bool
 func answering(ctx context.Context, c *client.Client, all []client.Gateways) (some []client.Gateways, silent error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout()/2)
 	defer cancel()
-	first, errs := client.All(all, func(r client.Gateways) (at client.Endpoint, err error) {
-		err = c.AskFirst(ctx, client.Region, r.Endpoints, func(_ context.Context, conn *client.Conn) error {
-			at = conn.At
-			return nil
-		})
-		return at, err
+	first, errs := client.AskRegions(ctx, c, all, func(_ context.Context, conn *client.Conn) (client.Endpoint, error) {
+		return conn.At, nil
 	})
 	for i, r := range all {
 		if errs[i] != nil {

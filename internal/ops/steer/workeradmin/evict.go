@@ -87,8 +87,9 @@ func askRegionOf(ctx context.Context, c *client.Client, region, worker string, c
 	if region != "" {
 		regions = slices.DeleteFunc(regions, func(r client.Gateways) bool { return r.Region != region })
 	}
-	members, errs := client.All(regions, func(r client.Gateways) (*regionpb.Member, error) {
-		return findMember(ctx, c, r, worker)
+	members, errs := client.AskRegions(ctx, c, regions, func(ctx context.Context, conn *client.Conn) (*regionpb.Member, error) {
+		s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
+		return findMember(s, worker), err
 	})
 	silent := errors.Join(errs...)
 	var found, running []client.Gateways
@@ -121,22 +122,17 @@ func askRegionOf(ctx context.Context, c *client.Client, region, worker string, c
 	return c.AskFirst(ctx, client.Region, found[0].Endpoints, call)
 }
 
-// findMember returns a worker as a gateway of the region sees it, or nil if the region does not know it.
-func findMember(ctx context.Context, c *client.Client, r client.Gateways, worker string) (*regionpb.Member, error) {
-	var member *regionpb.Member
-	err := c.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
-		s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
-		if s.GetNode() == worker { // a node does not list itself as a member
-			member = &regionpb.Member{State: "alive"}
+// findMember returns a worker as a node sees it, or nil if the node does not know it.
+func findMember(s *regionpb.StatusResponse, worker string) (member *regionpb.Member) {
+	if s.GetNode() == worker { // a node does not list itself as a member
+		member = &regionpb.Member{State: "alive"}
+	}
+	for _, m := range s.GetMembers() {
+		if m.GetNode() == worker {
+			member = m
 		}
-		for _, m := range s.GetMembers() {
-			if m.GetNode() == worker {
-				member = m
-			}
-		}
-		return err
-	})
-	return member, err
+	}
+	return member
 }
 
 // silenceTimeout limits checkSilent, which leaves most of the command's time to the eviction.
