@@ -54,7 +54,7 @@ func WrittenOf(w *regionpb.Written) Written {
 }
 
 // Writer writes lists of machines to the client's region node. The client's timeout applies to each
-// transaction of a long list. If writing stops early, the error says how much was written.
+// transaction of a long list. If writing stops early, the error says so.
 type Writer struct {
 	Client *client.Client
 	Note   func(format string, args ...any) // reports machines of other workers, which are left out
@@ -110,8 +110,8 @@ func (w Writer) write(
 		if exit.Code(err) != exit.Unanswered || writing.Err() == nil && len(machines) <= unaryMachines {
 			return err
 		}
-		return exit.With(exit.Partial, fmt.Errorf("%w\n%s: it is safe to run this command again",
-			client.PlainError(err), w.progress(ctx, conn.Region(), machines)))
+		return exit.With(exit.Partial, fmt.Errorf("%w\nsome of the %d machines may have been written: it is safe to run this command again",
+			client.PlainError(err), len(machines)))
 	})
 	return written, err
 }
@@ -134,27 +134,6 @@ func (w Writer) ownMachines(ctx context.Context, n node, list List) ([]*regionpb
 		w.Note("skipping %d machines of other workers: this worker is %s", len(list.Machines)-len(own), s.GetNode())
 	}
 	return own, nil
-}
-
-// progress describes how many machines of a list the node has after a write that stopped early.
-func (w Writer) progress(ctx context.Context, n node, machines []*regionpb.Machine) string {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Client.Timeout())
-	defer cancel()
-	unknown := fmt.Sprintf("some of the %d machines may have been written", len(machines))
-	s, err := n.Status(ctx, &regionpb.StatusRequest{})
-	if err != nil {
-		return unknown
-	}
-	has, err := Fetch(ctx, n, &regionpb.ListMachinesRequest{Worker: s.GetNode()})
-	if err != nil {
-		return unknown
-	}
-	ids := map[string]bool{}
-	for _, m := range has {
-		ids[m.ID] = true
-	}
-	written := slices.DeleteFunc(slices.Clone(machines), func(m *regionpb.Machine) bool { return !ids[m.GetId()] })
-	return fmt.Sprintf("the node has %d of the %d machines so far", len(written), len(machines))
 }
 
 func reconcile(

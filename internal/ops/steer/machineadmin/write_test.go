@@ -76,34 +76,25 @@ func TestWeightAndTagsOfALineGoIntoItsMetadata(t *testing.T) {
 	}
 }
 
-// brokenOff is a node that has some machines, and fails while it gets a long list.
+// brokenOff is a node that fails while it gets a long list.
 type brokenOff struct {
 	regionpb.UnimplementedRegionServiceServer
-	has []*regionpb.Machine
-}
-
-func (*brokenOff) Status(context.Context, *regionpb.StatusRequest) (*regionpb.StatusResponse, error) {
-	return &regionpb.StatusResponse{Node: "w1"}, nil
 }
 
 func (*brokenOff) PublishStream(regionpb.RegionService_PublishStreamServer) error {
 	return status.Error(codes.Unavailable, "it stops")
 }
 
-func (b *brokenOff) ListMachines(_ *regionpb.ListMachinesRequest, s regionpb.RegionService_ListMachinesServer) error {
-	return s.Send(&regionpb.ListMachinesResponse{Machines: b.has})
-}
-
-func TestAListThatBreaksOffSaysHowMuchIsWritten(t *testing.T) {
+func TestAListThatBreaksOffSaysThatPartOfItMayBeWritten(t *testing.T) {
 	t.Parallel()
 	var list machineadmin.List
 	for i := range 1001 {
 		list.Machines = append(list.Machines, &regionpb.Machine{Id: fmt.Sprint("m", i), App: "web"})
 	}
 	f := fleettest.New(t)
-	c := f.Client(identity.Operator, client.Settings{Node: f.ServeRegion(&brokenOff{has: list.Machines[:400]})})
+	c := f.Client(identity.Operator, client.Settings{Node: f.ServeRegion(&brokenOff{})})
 	_, err := machineadmin.Writer{Client: c}.Publish(t.Context(), list)
-	const want = "the node has 400 of the 1001 machines so far: it is safe to run this command again"
+	const want = "some of the 1001 machines may have been written: it is safe to run this command again"
 	if exit.Code(err) != exit.Partial || !strings.Contains(err.Error(), want) {
 		t.Error(err)
 	}
