@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -29,6 +30,17 @@ func TestAListOfMachinesThatWasPrintedIsReadBack(t *testing.T) {
 	}
 	if got := run(t, foreign, "machine", "takeover", "-f", "-", "--socket", w.socket); got.code != 0 {
 		t.Errorf("the list of a worker that is gone: %v", got)
+	}
+}
+
+func TestAListIsPublishedIfOnlyItsHealthMakesItLong(t *testing.T) {
+	w := newServed(t, "iad").workers["iad"]
+	var list strings.Builder
+	for i := range 501 {
+		fmt.Fprintf(&list, `{"id":"m%d","app":"web","health":"passing"}`+"\n", i)
+	}
+	if got := run(t, list.String(), "machine", "publish", "-f", "-", "--socket", w.socket); got.code != 0 {
+		t.Error(got)
 	}
 }
 

@@ -114,10 +114,10 @@ line is invalid, the error names it and nothing is sent.
 The address counts as fixed: the machine stays when the worker's host reboots.
 
 Up to 1,000 machines and 1 MiB are one transaction: readers see all of them or
-none. A longer list, of at most 100,000 machines, is checked first and then
-written in several transactions; --timeout applies to each thousand machines. If
-writing stops early, with exit code 4, publish the list again: machines that are
-already written stay unchanged.
+none. A machine with a health counts as two. A longer list, of at most 100,000
+machines, is checked first and then written in several transactions; --timeout
+applies to each thousand machines. If writing stops early, with exit code 4,
+publish the list again: machines that are already written stay unchanged.
 
 The output of 'machine list -o ndjson' is accepted too. Machines of other
 workers in it are ignored.`,

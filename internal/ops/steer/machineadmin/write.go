@@ -18,8 +18,8 @@ import (
 
 // Longer or larger lists of machines are sent as a stream.
 const (
-	unaryMachines = 1000
-	unaryBytes    = 1 << 20
+	unaryRows  = 1000 // see countRows
+	unaryBytes = 1 << 20
 )
 
 // Written is the answer of commands that write machines.
@@ -64,7 +64,7 @@ type Writer struct {
 func (w Writer) Publish(ctx context.Context, list List) (Written, error) {
 	return w.write(ctx, list, func(ctx context.Context, n node, machines []*regionpb.Machine) (Written, error) {
 		req := &regionpb.PublishRequest{Machines: machines}
-		if len(machines) <= unaryMachines && proto.Size(req) <= unaryBytes {
+		if countRows(machines) <= unaryRows && proto.Size(req) <= unaryBytes {
 			reply, err := n.Publish(ctx, req)
 			return WrittenOf(reply.GetWritten()), err
 		}
@@ -79,6 +79,17 @@ func (w Writer) Publish(ctx context.Context, list List) (Written, error) {
 		reply, err := sendAll(stream, parts)
 		return WrittenOf(reply.GetWritten()), err
 	})
+}
+
+// countRows returns how many rows a node writes for machines: one for each, and another for its health.
+func countRows(machines []*regionpb.Machine) int {
+	rows := len(machines)
+	for _, m := range machines {
+		if m.GetHealth() != regionpb.HealthStatus_HEALTH_STATUS_UNSPECIFIED {
+			rows++
+		}
+	}
+	return rows
 }
 
 // Reconcile replaces all machines of the worker.
@@ -101,13 +112,13 @@ func (w Writer) write(
 		if err != nil {
 			return err
 		}
-		writing, cancel := context.WithTimeout(ctx, w.Client.Timeout()*time.Duration(1+len(machines)/unaryMachines))
+		writing, cancel := context.WithTimeout(ctx, w.Client.Timeout()*time.Duration(1+countRows(machines)/unaryRows))
 		defer cancel()
 		written, err = send(writing, conn.Region(), machines)
 		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
 			return exit.With(exit.Failed, errors.New("interrupted: some machines may have been written: it is safe to run this command again"))
 		}
-		if exit.Code(err) != exit.Unanswered || writing.Err() == nil && len(machines) <= unaryMachines {
+		if exit.Code(err) != exit.Unanswered || writing.Err() == nil && countRows(machines) <= unaryRows {
 			return err
 		}
 		return exit.With(exit.Partial, fmt.Errorf("%w\nsome of the %d machines may have been written: it is safe to run this command again",
