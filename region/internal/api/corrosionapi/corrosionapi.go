@@ -84,13 +84,17 @@ func New(cfg Config) *Handler {
 	cfg.Stall = cmp.Or(cfg.Stall, defaultStall)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	h := &Handler{Config: cfg, unread: spool.Space{Dir: cfg.Dir, Limit: 1 << 30, Memory: 64 << 10, Share: 4}}
-	h.mux.HandleFunc("POST /v1/transactions", h.transactions)
-	h.mux.HandleFunc("POST /v1/queries", h.queries)
-	h.mux.HandleFunc("POST /v1/subscriptions", h.subscribe)
-	h.mux.HandleFunc("GET /v1/subscriptions/{id}", h.resume)
-	h.mux.HandleFunc("POST /v1/updates/{table}", h.updates)
-	h.mux.HandleFunc("POST /v1/table_stats", h.tableStats)
-	h.mux.HandleFunc("GET /v1/health", h.health)
+	for _, e := range []struct {
+		path, method string
+		serve        http.HandlerFunc
+	}{
+		{"/v1/transactions", "POST", h.transactions}, {"/v1/queries", "POST", h.queries},
+		{"/v1/subscriptions", "POST", h.subscribe}, {"/v1/subscriptions/{id}", "GET", h.resume},
+		{"/v1/updates/{table}", "POST", h.updates}, {"/v1/table_stats", "POST", h.tableStats}, {"/v1/health", "GET", h.health},
+	} {
+		h.mux.HandleFunc(e.path, allowMethod(e.method, e.serve))
+	}
+	h.mux.HandleFunc("/v1/", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
 	return h
 }
 
@@ -105,6 +109,18 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.mux.ServeHTTP(w, r)
+}
+
+// allowMethod refuses other methods as Corrosion does, with an empty body.
+func allowMethod(method string, next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != method && (r.Method != "HEAD" || method != "GET") { // a HEAD request is allowed wherever GET is
+			w.Header().Set("Allow", method)
+			w.WriteHeader(http.StatusMethodNotAllowed)
+			return
+		}
+		next(w, r)
+	}
 }
 
 // body reads the JSON body of a request. If it is invalid, body writes the error

@@ -135,6 +135,11 @@ func TestInvalidRequestsAreRefusedWithAMatchingStatus(t *testing.T) {
 			t.Errorf("%s %s: %d %s, want %d", c.method, c.path, status, text, c.status)
 		}
 	}
+	for _, path := range []string{"/v1/transactions", "/v1/nosuch"} {
+		if _, text := s.ask("GET", path, ""); text != "" {
+			t.Errorf("GET %s: Corrosion sends no body, but we send %q", path, text)
+		}
+	}
 	if res := s.request(h1, "POST", "/v1/transactions", "[]", "Content-Type", "text/plain"); res.StatusCode != 415 {
 		t.Errorf("no JSON: %d", res.StatusCode)
 	}
