@@ -293,7 +293,7 @@ func (e *Edge) openXDS() (_ io.Closer, err error) {
 		listeners = template.ListenersFile(e.cfg.Templates)
 	}
 	e.xds, err = xds.Open(xds.Config{
-		Checkers: e.checkers, Also: e.pools.Register, Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial,
+		Checkers: e.checkers, Pools: e.pools, Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial,
 		Proxy: e.cfg.Proxy, Gate: e.gate, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
 		CertificateCopies: template.CertificateCopies(e.cfg.Templates), ListenersFile: listeners, PoolSocket: e.cfg.Pools.Socket,
 	})

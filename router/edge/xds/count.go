@@ -4,35 +4,20 @@ import (
 	"bytes"
 	"os"
 	"slices"
-
-	"google.golang.org/grpc"
 )
-
-// counter is a service of Config.Also whose clients can report their requests.
-type counter interface {
-	HasClients() bool
-	NotCounting() string
-}
-
-// registrar passes the service of Config.Also to the gRPC server, and notes whether it is a counter.
-type registrar struct{ *Server }
-
-func (r registrar) RegisterService(desc *grpc.ServiceDesc, service any) {
-	r.also, _ = service.(counter)
-	r.rpc.RegisterService(desc, service)
-}
 
 // NotCounting suits catalog.Config.NotCounting. It returns "" if Envoy or a client of pools reports its
 // requests. Otherwise it says why none does, with the remedy.
 func (s *Server) NotCounting() string {
 	clients := s.connected()
+	pools := s.cfg.Pools
 	switch {
-	case s.also != nil && s.also.NotCounting() == "":
+	case pools != nil && pools.NotCounting() == "":
 		return ""
 	case slices.ContainsFunc(clients, func(c *client) bool { return !c.isLibrary.Load() }):
 		return s.envoyNotCounting()
-	case s.also != nil && s.also.HasClients():
-		return s.also.NotCounting()
+	case pools != nil && pools.HasClients():
+		return pools.NotCounting()
 	case len(clients) > 0:
 		return "its clients are gRPC libraries, which report no requests: to have them counted, send them through a proxy"
 	}

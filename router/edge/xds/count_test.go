@@ -33,7 +33,7 @@ func startCounting(t *testing.T, listeners string) (*fixture, <-chan string) {
 		counted <- fmt.Sprintf("%s %v %d/%d", app, at, errors, requests)
 	}
 	pools := poolstream.New(poolstream.Config{Catalog: f.catalog})
-	return serve(f, xds.Config{ListenersFile: listeners, Also: pools.Register}), counted
+	return serve(f, xds.Config{ListenersFile: listeners, Pools: pools}), counted
 }
 
 // logLines sends lines as Envoy does.

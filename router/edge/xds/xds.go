@@ -27,6 +27,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/settings"
+	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
@@ -51,8 +52,8 @@ type Config struct {
 
 	Gate *settings.Gate // closes the new routes that lack settings; nil for none
 
-	Checkers *progress.Checkers          // counts the clients; may be nil
-	Also     func(grpc.ServiceRegistrar) // registers another service on the listeners; may be nil
+	Checkers *progress.Checkers // counts the clients; may be nil
+	Pools    *poolstream.Server // is served on the same listeners; may be nil
 }
 
 // Limits are the circuit breakers of a cluster: a client fails the requests beyond them. Zero
@@ -74,7 +75,6 @@ type Server struct {
 	metrics     *metrics
 	directories *directories // nil if it serves no routes
 	rpc         *grpc.Server
-	also        counter // nil unless Config.Also registers one
 
 	tries tryLog
 
@@ -109,8 +109,8 @@ func (s *Server) registerServices() {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s.rpc, service{Server: s})
 	endpointservice.RegisterEndpointDiscoveryServiceServer(s.rpc, service{Server: s})
 	s.rpc.RegisterService(&logsService, &s.tries)
-	if s.cfg.Also != nil {
-		s.cfg.Also(registrar{s})
+	if s.cfg.Pools != nil {
+		s.cfg.Pools.Register(s.rpc)
 	}
 }
 

@@ -120,7 +120,7 @@ func (f *trafficFleet) startEdge(router, home string) {
 		t.Fatal(err)
 	}
 	f.Go(names.Run)
-	discovery, err := xds.Open(xds.Config{Listen: "127.0.0.1:0", Catalog: f.catalog, Also: poolstream.New(poolstream.Config{Catalog: f.catalog}).Register})
+	discovery, err := xds.Open(xds.Config{Listen: "127.0.0.1:0", Catalog: f.catalog, Pools: poolstream.New(poolstream.Config{Catalog: f.catalog})})
 	if err != nil {
 		t.Fatal(err)
 	}
