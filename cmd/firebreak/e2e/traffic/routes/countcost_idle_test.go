@@ -22,8 +22,8 @@ import (
 
 // Both proxies run at the same time, so other work on the host slows them alike.
 func TestCountingCostsAProxyLittle(t *testing.T) {
-	const rounds, clients, requests = 7, 4, 250
-	const maxRatio = 1.4 // Caddy costs 1.2, and the rest is room for noise
+	const rounds, clients, requests = 41, 4, 250
+	const maxRatio = 1.3 // Caddy costs 1.2, and the rest is room for noise
 	w := newWorld(t, real.Config{NoCanary: true})
 	w.publish(t, home, startMachine(t, "web", "", "shop."+plain), startMachine(t, "web", "", "shop."+plain))
 	r := request{host: "shop." + plain}
