@@ -108,7 +108,7 @@ func TestABusyPortNamesItsRemedy(t *testing.T) {
 	}
 }
 
-func TestASocketPassesOnEachDatagramUntilItIsStopped(t *testing.T) {
+func TestASocketPassesOnEachDatagram(t *testing.T) {
 	socket, err := listenUDP("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -142,6 +142,33 @@ func TestASocketPassesOnEachDatagramUntilItIsStopped(t *testing.T) {
 	}
 	stop()
 	receiving.Wait()
+}
+
+// endsOnceAsked ends just after it has first said that it has not.
+type endsOnceAsked struct {
+	context.Context
+	end context.CancelFunc
+}
+
+func (c endsOnceAsked) Err() error {
+	defer c.end()
+	return c.Context.Err()
+}
+
+func TestASocketWithoutDatagramsCanBeStopped(t *testing.T) {
+	socket, err := listenUDP("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, end := context.WithCancel(t.Context())
+	socket.receive(endsOnceAsked{ctx, end}, func(text []byte) {
+		if len(text) > 0 {
+			t.Errorf("got %q", text)
+		}
+	})
+	if ctx.Err() == nil {
+		t.Error("it has returned before it was stopped")
+	}
 }
 
 func FuzzALineCountsOnlyWithTheKey(f *testing.F) {
