@@ -96,12 +96,6 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 		t.Errorf("an app that is not there: %v", got)
 	}
 
-	s.workers["iad"].says("publish old --app shop --address 10.0.0.4 --image shop:v1", 0)
-	s.workers["iad"].says("publish new --app shop --address 10.0.0.5 --image shop:v2", 0)
-	comesTo(t, func(o outcome) bool {
-		return row(o.out, "MACHINE", "RELEASE") && row(o.out, "old", "shop:v1") && row(o.out, "new", "shop:v2")
-	}, words("explain shop", s.flags...)...)
-
 	s.workers["iad"].says("publish brief --app short --address 10.0.0.3", 0)
 	comesTo(t, ok, words("explain short", s.flags...)...)
 	s.workers["iad"].says("withdraw brief", 0)

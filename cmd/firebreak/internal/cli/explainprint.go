@@ -52,8 +52,8 @@ func (x explainer) printDetails(a explain.Answer) error {
 
 func (x explainer) printMachines(a explain.Answer) error {
 	heading := []string{"MACHINE", "WORKER", "TRAFFIC", "DURATION"}
-	releasesDiffer := slices.ContainsFunc(a.Machines, func(m explain.Machine) bool { return m.Release != a.Machines[0].Release })
-	if releasesDiffer {
+	requestsFail := slices.ContainsFunc(a.AppWarnings, func(w alarm.Alarm) bool { return w.Cause == alarm.RequestsFail })
+	if requestsFail { // the remedy is to stop the machines of one release
 		heading = append(heading, "RELEASE")
 	}
 	var rows [][]string
@@ -64,7 +64,7 @@ func (x explainer) printMachines(a explain.Answer) error {
 			since = coverage.AgeText(m.AgeMS)
 		}
 		row := []string{m.ID, alarm.NodePath(m.Region, m.Worker), m.Because, since}
-		if releasesDiffer {
+		if requestsFail {
 			row = append(row, m.Release)
 		}
 		rows = append(rows, row)
