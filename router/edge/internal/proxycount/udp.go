@@ -19,8 +19,8 @@ const (
 	gatherFor = 5 * time.Millisecond
 )
 
-// udpSocket receives datagrams in batches. Waking the receiver costs a sender more than the datagram does, and
-// Go's poller is woken for each one. So the poller does not know this socket.
+// udpSocket receives datagrams in batches. A sender pays for waking the receiver, and Go's poller is woken
+// for each datagram. So the poller does not know this socket.
 type udpSocket int
 
 func listenUDP(address string) (udpSocket, error) {
