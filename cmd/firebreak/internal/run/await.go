@@ -16,7 +16,7 @@ import (
 
 const retryEvery = time.Second
 
-// awaitFiles repeats read until it succeeds or ctx ends. Other programs provide
+// awaitFiles repeats try until it succeeds or ctx ends. Other programs provide
 // the files: a host that reboots while its certificate is being renewed must
 // recover without help. Meanwhile, the log, systemd and /readyz say what is
 // missing. SIGHUP triggers the next attempt immediately.
@@ -25,13 +25,13 @@ func awaitFiles(ctx context.Context, s process, hangups <-chan os.Signal, try fu
 	if err == nil {
 		return nil
 	}
-	var missing atomic.Pointer[error]
-	missing.Store(&err)
+	var missing atomic.Pointer[error] // holds a copy, since the loop changes err while /readyz reads
+	missing.Store(new(err))
 	defer serveReadiness(ctx, s, func() error { return *missing.Load() })()
 	tick := time.NewTicker(retryEvery)
 	defer tick.Stop()
 	for said := ""; err != nil; err = try() {
-		missing.Store(&err)
+		missing.Store(new(err))
 		if what := strings.ReplaceAll(err.Error(), "\n", "; "); what != said {
 			said = what
 			s.log.Warn("waiting for required files; the process starts once they are valid", "missing", what)
@@ -50,20 +50,22 @@ func awaitFiles(ctx context.Context, s process, hangups <-chan os.Signal, try fu
 	return nil
 }
 
-// serveReadiness serves the admin port until the returned function is called;
-// then the role opens the port itself. If the port cannot be opened, only the
-// log shows what is missing.
+// serveReadiness opens the admin port before it returns, and serves it until stop
+// is called; then the role opens the port itself. If the port cannot be opened,
+// only the log shows what is missing.
 func serveReadiness(ctx context.Context, s process, ready func() error) (stop func()) {
+	const cannotServe = "cannot serve the admin port while waiting for required files"
 	if s.Admin == "" {
 		return func() {}
 	}
+	srv, err := adminport.New(adminport.Config{Listen: s.Admin, Ready: ready, Registry: s.registry, Logger: s.log})
+	if err != nil {
+		s.log.Warn(cannotServe, "err", err)
+		return func() {}
+	}
 	return inBackground(ctx, func(ctx context.Context) {
-		srv, err := adminport.New(adminport.Config{Listen: s.Admin, Ready: ready, Registry: s.registry, Logger: s.log})
-		if err == nil {
-			err = srv.Run(ctx)
-		}
-		if err != nil && !errors.Is(err, context.Canceled) {
-			s.log.Warn("cannot serve the admin port while waiting for required files", "err", err)
+		if err := srv.Run(ctx); err != nil && !errors.Is(err, context.Canceled) {
+			s.log.Warn(cannotServe, "err", err)
 		}
 	})
 }
