@@ -116,7 +116,7 @@ func TestAfterAReseedEveryNodeKnowsWhichMachinesWaitToBeConfirmed(t *testing.T) 
 	w1.setHealth("hand", regionv1.HealthStatus_HEALTH_STATUS_FAILING)
 	w1.awaitKept(5, "b hand lost")
 	w1.setHealth("hand", regionv1.HealthStatus_HEALTH_STATUS_PASSING)
-	w1.awaitKept(5, "b lost")
+	w2.awaitKept(5, "b lost")
 	rows, _, err := w2.query(`SELECT id FROM fleet_current WHERE instr(metadata, '"restored":true')`)
 	if err != nil || len(rows) != 1 || rows[0][0] != "b" {
 		t.Errorf("SQL has the trait on %v, %v", rows, err)
