@@ -61,7 +61,7 @@ func (c *Conn) Commit() error {
 	return err
 }
 
-// Rollback ends the transaction of Begin, even if SQLite has already rolled it back.
+// Rollback ends the open transaction, even if SQLite has already rolled it back.
 func (c *Conn) Rollback() error {
 	c.open, c.undone = false, false
 	if c.Driver.AutoCommit() {

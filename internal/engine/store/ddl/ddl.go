@@ -32,7 +32,8 @@ type Database interface {
 	Locked(fn func() error) error
 	// Conn returns the connection that writes.
 	Conn() *dbfile.Conn
-	// Read calls fn with a connection that reads.
+	// Read calls fn with a connection that reads one snapshot, so that no table or column
+	// disappears between two statements.
 	Read(ctx context.Context, fn func(*dbfile.Conn) error) error
 	// Tables returns all tables that the file has.
 	Tables() *layout.TableSet

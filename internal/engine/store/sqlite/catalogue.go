@@ -50,7 +50,12 @@ func (k *catalogue) Conn() *dbfile.Conn { return k.db.writer.c }
 
 // Read implements [ddl.Database].
 func (k *catalogue) Read(ctx context.Context, fn func(*dbfile.Conn) error) error {
-	return k.db.file.Inside.With(ctx, fn)
+	return k.db.file.Inside.With(ctx, func(c *dbfile.Conn) error {
+		if err := c.Exec("BEGIN"); err != nil {
+			return err
+		}
+		return errors.Join(fn(c), c.Rollback())
+	})
 }
 
 // Tables implements [ddl.Database].

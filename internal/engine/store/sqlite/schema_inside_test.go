@@ -2,8 +2,10 @@ package sqlite
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 )
 
@@ -177,5 +180,34 @@ func TestRecordOfADroppedTableKeepsNoLoadWaiting(t *testing.T) {
 	}
 	if db.tables().ByID[late.ID] == nil || db.withheld().all() != 0 {
 		t.Errorf("%d records are withheld of a table that was dropped", db.withheld().all())
+	}
+}
+
+// The cost of a plan takes several statements to estimate. Another load may drop a column
+// between two of them.
+func TestAReadOfTheSchemaKeepsAColumnThatIsDroppedMeanwhile(t *testing.T) {
+	db := openInside(t, Config{Definitions: true, Stagger: 1})
+	load := func(columns string) error {
+		tables, err := sqlfile.ParseSQL("CREATE TABLE drafts (id TEXT NOT NULL PRIMARY KEY" + columns + ")")
+		if err == nil {
+			_, err = db.LoadSchema(t.Context(), ddl.Load{Tables: tables})
+		}
+		return err
+	}
+	readColumn := func(c *dbfile.Conn) error {
+		_, err := dbfile.Number(c, "SELECT count(extra) FROM drafts")
+		return err
+	}
+	if err := load(", extra TEXT"); err != nil {
+		t.Fatal(err)
+	}
+	err := db.catalogue.Read(t.Context(), func(c *dbfile.Conn) error {
+		return errors.Join(readColumn(c), load(""), readColumn(c))
+	})
+	if err != nil {
+		t.Errorf("during the drop: %v", err)
+	}
+	if err := db.catalogue.Read(t.Context(), readColumn); err == nil || !strings.Contains(err.Error(), "no such column") {
+		t.Errorf("after the drop: %v, want no such column", err)
 	}
 }
